@@ -270,6 +270,17 @@ groups:
           description: "The list shows the service and its last error. Repair it; the calls are retried."
           command: synod saga list -o table
 
+      - alert: SynodFeedStalled
+        expr: |
+          max by (job) (synod_feeds_stopped{job=~".*synod.*"}) > 0
+            or max by (job) (synod_feeds_lag_seconds{job=~".*synod.*"}) > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A change feed has stopped, or is behind."
+          description: "Its consumers miss new changes. Health names the topic and the cause."
+          command: synod cluster health
+
       - alert: SynodCertificateExpires
         expr: synod_certificate_expiry_timestamp_seconds{job=~".*synod.*"} - time() < 14 * 86400
         for: 5m

@@ -1,5 +1,7 @@
 //! `synod topic`.
 
+mod feed;
+
 use clap::Subcommand;
 use serde_json::{Map, Value, json};
 use synod_api::synod::streams::v1 as pb;
@@ -13,8 +15,10 @@ use synod_client::{Kind, UserChannel};
 const CREATE_HELP: &str = "\
 A producer also creates a topic, with the defaults, when it first uses it.
 
-Example:
-  synod topic create orders --partitions 12 --config retention.ms=86400000";
+Examples:
+  synod topic create orders --partitions 12 --config retention.ms=86400000
+  synod topic create uploads --follow s3://shop/new/
+  synod topic create stock --follow stock/ --snapshot --config cleanup.policy=compact";
 
 /// Subcommands of `synod topic`.
 #[derive(Subcommand, Clone, Debug)]
@@ -32,6 +36,22 @@ pub enum Topic {
         /// A setting by Kafka's name, such as retention.ms; can be repeated
         #[arg(long = "config", value_name = "NAME=VALUE", value_parser = parse_setting)]
         settings: Vec<pb::Setting>,
+
+        #[command(flatten)]
+        feed: feed::FeedFlags,
+    },
+    /// Stop the change feed of a topic; its source no longer keeps history for it
+    Stop {
+        /// The topic
+        name: String,
+    },
+    /// Let a change feed continue where it has stopped, with your rights from now on
+    Resume {
+        /// The topic
+        name: String,
+
+        #[command(flatten)]
+        start: feed::StartFlags,
     },
     /// Show the settings of a topic, and the leader, offsets and size of each partition
     Describe {
@@ -64,19 +84,19 @@ impl Topic {
     pub(crate) async fn run(self, cluster: &Cluster) -> Result<Report, Problem> {
         match self {
             Self::List => list(cluster).await,
-            Self::Create { name, partitions, settings } => {
+            Self::Create { name, partitions, settings, feed } => {
                 let partitions = partitions.unwrap_or(0);
                 let request = pb::CreateTopicRequest { topic: name, partitions, settings };
-                let create =
-                    |channel| async { client(channel).create_topic(request.clone()).await };
-                cluster.call(Kind::Once, create).await?;
-                Ok(Report::default())
+                feed.create(cluster, request).await
             }
+            Self::Stop { name } => {
+                let request = pb::StopFeedRequest { topic: name };
+                let stop = |channel| async { client(channel).stop_feed(request.clone()).await };
+                cluster.call(Kind::Repeatable, stop).await.map(|_| Report::default())
+            }
+            Self::Resume { name, start } => start.resume(cluster, name).await,
             Self::Describe { name } => {
-                let request = pb::DescribeTopicRequest { topic: name };
-                let describe =
-                    |channel| async { client(channel).describe_topic(request.clone()).await };
-                let topic = cluster.call(Kind::Read, describe).await?.topic;
+                let topic = describe(cluster, &name).await?;
                 Ok(topic.as_ref().map_or_else(|| not_found("topic"), described))
             }
             Self::Delete { name } => {
@@ -128,6 +148,12 @@ pub(crate) fn warn_of_unavailable(partitions: u32) {
             "synod: the sums leave out {partitions} partitions whose replicas have no majority: see `synod cluster health`"
         );
     }
+}
+
+async fn describe(cluster: &Cluster, name: &str) -> Result<Option<pb::Topic>, Problem> {
+    let request = pb::DescribeTopicRequest { topic: name.to_owned() };
+    let describe = |channel| async { client(channel).describe_topic(request.clone()).await };
+    Ok(cluster.call(Kind::Read, describe).await?.topic)
 }
 
 async fn list(cluster: &Cluster) -> Result<Report, Problem> {
@@ -183,13 +209,15 @@ async fn transactions(cluster: &Cluster) -> Result<Report, Problem> {
 }
 
 fn summary(topic: &pb::Topic) -> Value {
-    json!({
+    let mut json = json!({
         "name": topic.name,
         "partition_count": topic.partition_count,
         "messages": topic.messages,
         "bytes": topic.bytes,
         "unavailable_partitions": topic.unavailable_partitions,
-    })
+    });
+    topic.feed.iter().for_each(|it| json["feed"] = feed::json(it));
+    json
 }
 
 fn described(topic: &pb::Topic) -> Report {
@@ -228,6 +256,7 @@ fn described(topic: &pb::Topic) -> Report {
     let settings: String = settings.map(|it| [&it.name, "=", &it.value, "\n"].concat()).collect();
     let columns = vec!["partition", "leader", "replicas", "start", "end", "bytes"];
     let rows: Vec<_> = topic.partitions.iter().map(row).collect();
-    let plain = format!("{settings}\n{}", table(&columns, &rows)).into_bytes();
+    let feed = topic.feed.as_ref().map(feed::lines).unwrap_or_default();
+    let plain = format!("{feed}{settings}\n{}", table(&columns, &rows)).into_bytes();
     Report { plain, columns, rows, json, ..Report::default() }
 }

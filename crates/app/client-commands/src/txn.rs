@@ -32,7 +32,9 @@ Operations:
   get KEY [--prefix]    put KEY VALUE [--lease ID]    del KEY [--prefix]
   put zk:/PATH VALUE    del zk:/PATH                  on znodes
   mv s3://BUCKET/KEY s3://BUCKET/KEY                  del s3://BUCKET/KEY
-`in KEYSPACE` before a condition or an operation names a team's key space. Key spaces, znodes, files
+  produce TOPIC [--key KEY] [--partition N] [--header NAME=VALUE]... VALUE|--tombstone
+  advance GROUP TOPIC PARTITION FROM TO               a consumer group's offset, if it is FROM
+`in KEYSPACE` before a condition or an operation names a team's key space. Key spaces, znodes, files, topics
 and ids cannot be combined with get, --prefix, --lease or --else.
 Put words with spaces, quotes, parentheses or comparison signs in double quotes, where \\\" \\\\ \\n
 \\t and \\xNN are escapes.
@@ -41,6 +43,7 @@ Examples:
   synod txn --if 'version(lock) = 0' --then 'put lock me' --else 'get lock'
   synod txn --if 'value(a) = 1' --if 'value(b) = 1' --then 'put a 2' --then 'put b 2'
   synod txn --id order-42 --if 'value(stock) = 12' --then 'put stock 11' --then 'in orders put 42 bolt'
+  synod txn --then 'put paid/42 yes' --then 'produce mail --key 42 paid' --then 'advance billing orders 0 7 8'
   synod txn --outcome order-42
   synod txn --read stock --read 'in orders 42'
 
@@ -138,8 +141,8 @@ impl Clauses<'_> {
     fn into_request(self) -> TxnRequest {
         let request = |clause: Clause<'_, Operation>| match clause.body {
             Operation::Keys(request) => RequestOp { request: Some(request) },
-            Operation::RenameFile(..) | Operation::DeleteFile(_) => {
-                unreachable!("files need a commit")
+            _ => {
+                unreachable!("files and topics need a commit")
             }
         };
         TxnRequest {

@@ -53,6 +53,9 @@ pub struct SimFlags {
     /// Let clients also commit transactions over several key spaces
     #[arg(long)]
     transactions: bool,
+    /// Let those commits append messages, and run change feeds
+    #[arg(long, requires = "transactions")]
+    messages: bool,
     /// Let clients use locks in every run, not just in one of eight
     #[arg(long, conflicts_with = "transactions")]
     locks: bool,
@@ -141,6 +144,7 @@ struct Plan {
     protocols: Vec<Protocol>,
     stores: Option<usize>,
     transactions: bool,
+    messages: bool,
     locks: bool,
     users: bool,
     zookeeper: bool,
@@ -170,6 +174,7 @@ impl Plan {
             protocols: flags.consensus.map_or(vec![Protocol::Raft, Protocol::Paxos], |it| vec![it]),
             stores: flags.stores.map(|it| usize::try_from(it).expect("it is at most seven")),
             transactions: flags.transactions,
+            messages: flags.messages,
             locks: flags.locks,
             users: flags.users,
             zookeeper: flags.zookeeper,
@@ -191,7 +196,9 @@ impl Plan {
 
     fn scenario(&self, seed: u64, protocol: Protocol) -> Scenario {
         let stores = self.stores(seed);
-        let scenario = if self.transactions {
+        let scenario = if self.messages {
+            Scenario::with_messages(seed, protocol, stores)
+        } else if self.transactions {
             Scenario::transactional(seed, protocol, stores)
         } else if self.locks {
             Scenario::locking(seed, protocol, stores)
@@ -217,6 +224,7 @@ impl Plan {
     fn flags(&self) -> String {
         let stores = self.stores.map_or(String::new(), |stores| format!(" --stores {stores}"));
         let transactions = if self.transactions { " --transactions" } else { "" };
+        let messages = if self.messages { " --messages" } else { "" };
         let locks = if self.locks { " --locks" } else { "" };
         let users = if self.users { " --users" } else { "" };
         let zookeeper = if self.zookeeper { " --zookeeper" } else { "" };
@@ -228,7 +236,7 @@ impl Plan {
         let workload = self.workload.as_ref().map_or(String::new(), named);
         let canary = if self.canary { " --canary" } else { "" };
         format!(
-            "{transactions}{locks}{users}{zookeeper}{groups}{streams}{busy}{files}{workload}{canary}{stores}"
+            "{transactions}{messages}{locks}{users}{zookeeper}{groups}{streams}{busy}{files}{workload}{canary}{stores}"
         )
     }
 

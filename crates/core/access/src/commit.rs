@@ -64,10 +64,10 @@ where
 
 impl Access {
     /// Changes the records of a service in this group, for a caller who has `needs`. `decide` runs again whenever the compares
-    /// of its command fail. The group must be in no commit over several groups.
+    /// of its command fail.
     ///
     /// # Errors
-    /// Those of `decide` and of [`Access::propose_needing`].
+    /// Those of `decide` and of [`Access::propose_after_commits`].
     pub async fn update<T>(
         &self,
         needs: &[Need],
@@ -81,7 +81,7 @@ impl Access {
             decide(&state)
         };
         let propose = |command: Command| async move {
-            match self.propose_needing(needs, &command).await?.result {
+            match self.propose_after_commits(needs, &command).await?.result {
                 Ok(Reply::Txn(reply)) => Ok(reply.succeeded),
                 Ok(_) => Ok(true),
                 Err(refusal) => Err(Failure::Fatal(format!("the change was refused: {refusal:?}"))),

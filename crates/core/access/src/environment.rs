@@ -1,6 +1,6 @@
 //! What every service of a node shares, whichever group it uses.
 
-use crate::{Availability, MemberProblems, SharedJudge};
+use crate::{Availability, MemberProblems, SharedHistoryReader, SharedJudge};
 use synod_clock::ClusterClock;
 use synod_memory::Memory;
 
@@ -29,6 +29,8 @@ pub struct Environment {
     pub availability: Availability,
     /// Says whether members are complete, and may be removed.
     pub judge: SharedJudge,
+    /// What compaction waits for.
+    pub history_reader: SharedHistoryReader,
     /// The memory for the requests and responses of clients.
     pub memory: Memory,
 }

@@ -58,6 +58,8 @@ pub enum Refused {
     Broadcast(BroadcastRefusal),
     /// The port serves one key space, and this is about the cluster.
     KeySpaceOnly,
+    /// A change feed has yet to read the history that the compaction would discard.
+    HistoryNeeded,
 }
 
 /// Why an outcome is not known.

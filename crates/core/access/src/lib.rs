@@ -37,6 +37,7 @@ mod environment;
 mod events;
 mod failure;
 mod group_finder;
+mod history;
 mod jwt;
 mod key_spaces;
 mod limits;
@@ -76,6 +77,7 @@ pub use environment::{ClusterKind, Environment};
 pub use events::{ClusterEvent, NodeView};
 pub use failure::{Failure, Refused, Unknown};
 pub use group_finder::GroupFinder;
+pub use history::{HistoryReader, SharedHistoryReader};
 pub use jwt::{JwtKey, JwtKeyError};
 pub use key_spaces::{
     KeySpace, KeySpaceChange, KeySpaceRefusal, KeySpaceReplica, KeySpaceSettings,

@@ -17,7 +17,7 @@ pub struct Service {
     pub cluster_version: u32,
     /// When the service group is created.
     pub creation: Creation,
-    /// How much history the service group keeps, whatever the operator has set for key spaces.
+    /// How much history its groups keep, whatever the operator has set for key spaces.
     pub history: Duration,
     /// Where its data is. Backup, restore, recovery and the safety verdict follow from that.
     pub storage: Storage,
@@ -84,6 +84,7 @@ pub type Fit =
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Pinning {
     /// While commits over several groups pause, after the key spaces. A group that takes part in such commits needs this.
+    /// A service with data groups always has it.
     InPause,
     /// After that pause, which it then cannot prolong.
     AfterPause,

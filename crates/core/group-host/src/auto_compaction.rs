@@ -1,7 +1,7 @@
 //! Compacts the history of a group automatically. `AutoCompactor` of `synod-mvcc` decides when.
 
 use crate::handle::HostHandle;
-use synod_access::{ClusterClock, Context, Failure};
+use synod_access::{Context, Environment, Failure};
 use synod_consensus::GroupId;
 use synod_mvcc::{AutoCompactor, Command, Refusal, Retention, Revision};
 use tracing::{info, warn};
@@ -11,7 +11,7 @@ pub async fn compact_automatically(
     host: HostHandle,
     group: GroupId,
     retention: Retention,
-    cluster_clock: &ClusterClock,
+    Environment { clock: cluster_clock, history_reader, .. }: &Environment,
 ) {
     // Periods are monotonic time, and the steps of a cluster for tests.
     let now = || host.shared.clock.now().after(cluster_clock.stepped());
@@ -22,6 +22,10 @@ pub async fn compact_automatically(
         cluster_clock.sleep(compactor.interval()).await;
         let leads = shared.leader() == Some(host.config().store);
         let Some(revision) = compactor.poll(now(), newest(), leads) else { continue };
+        if history_reader.release(group, revision).await.is_err() {
+            // The reader reports why.
+            continue;
+        }
         match compact(&host, group, revision).await {
             Ok(()) => {
                 info!(%group, revision = revision.0, "history is compacted automatically");

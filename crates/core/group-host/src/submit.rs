@@ -58,8 +58,8 @@ impl HostHandle {
             return Err(Failure::Refused(Refused::DiskFull));
         }
         let payload = command.encode_checked(check_to_state(context, &hosted));
-        // The settings of its topic bound a batch of messages.
-        if payload.len() > PAYLOAD_BYTES_MAX && !matches!(command, Command::Partitions(_)) {
+        // The settings of its topic bound a batch of messages, and the largest value that of a feed.
+        if payload.len() > PAYLOAD_BYTES_MAX && !has_batches(command) {
             return Err(Failure::Refused(Refused::TooLarge));
         }
         let is_large = payload.len() >= BULK_BYTES;
@@ -233,6 +233,13 @@ impl HostHandle {
             }
             _ => failure,
         }
+    }
+}
+
+fn has_batches(command: &Command) -> bool {
+    match command {
+        Command::Transaction(command) => command.part().is_some_and(synod_mvcc::Part::appends),
+        other => matches!(other, Command::Partitions(_)),
     }
 }
 

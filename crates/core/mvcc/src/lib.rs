@@ -116,7 +116,7 @@ pub use queue::{
     Behind, CachedQueue, Claim, ClaimQueue, ClaimStatus, LockName, Mode, PERMITS_MAX, QueueFault,
     Sequencer, SequencerError, SequencerStanding, Standing, Waiter, standing,
 };
-pub use read::{EventAndPrevious, Keep, ReadError, ReadMeter, Reader, StateHash};
+pub use read::{Cursor, EventAndPrevious, Keep, ReadError, ReadMeter, Reader, StateHash};
 pub use reply::*;
 pub use rights::{KeySet, RightsCheck};
 pub use snapshot::{
@@ -126,8 +126,8 @@ pub use snapshot::{
 };
 pub use transactions::{
     Attempt, Author, Commit, CommitProtocol, Decision, DecisionRecord, Fate, Intent, IntentWrite,
-    Ledger, Part, PreparedRecord, Settlement, TransactionCommand, TransactionId, TransactionReply,
-    VoteReply, VoteStep,
+    Ledger, Messages, Part, PreparedRecord, Settlement, TransactionCommand, TransactionId,
+    TransactionReply, VoteReply, VoteStep,
 };
 pub use types::{Event, KeyRange, KeyValue, LeaseId, RangeEnd, Revision};
 pub use watch::{

@@ -112,4 +112,6 @@ pub enum KeySpaceFault {
     ApplyStaleCompaction,
     /// A partition takes the batches of a transaction after its marker.
     AcceptFencedProducer,
+    /// The commit with a partition's second message stays prepared after its resolve, so the next resolve appends it again.
+    AppendAtEveryResolve,
 }

@@ -12,8 +12,8 @@ mod txn;
 
 pub(crate) use changes::last_change;
 pub(crate) use compare::{CompareSource, GoesOn, TakenBranch, choose_branches, holds};
-pub use events::EventAndPrevious;
-pub(crate) use events::{Collector, Cursor, EventFilter, EventsRead, ReadBudget, kind_of};
+pub(crate) use events::{Collector, EventFilter, EventsRead, ReadBudget, kind_of};
+pub use events::{Cursor, EventAndPrevious};
 pub use hash::StateHash;
 pub(crate) use live::{newest_at, written_at};
 pub use meter::{Keep, ReadMeter};

@@ -18,7 +18,7 @@ mod reference_model;
 
 pub(crate) use codec::{read_command, write_command};
 pub use command::{
-    Attempt, Author, Commit, CommitProtocol, Fate, IntentWrite, Part, Settlement,
+    Attempt, Author, Commit, CommitProtocol, Fate, IntentWrite, Messages, Part, Settlement,
     TransactionCommand, TransactionId, TransactionReply, VoteReply, VoteStep,
 };
 pub use intent::Intent;

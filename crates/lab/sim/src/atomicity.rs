@@ -162,7 +162,7 @@ fn check_written(history: &TransactionHistory, committed: &Committed<'_>) -> Che
 /// Whether the events are exactly these writes, in one revision.
 fn are_events_of(events: &[Event], writes: &[(Bytes, IntentWrite)]) -> bool {
     let writes = writes.iter().filter(|(key, write)| match write {
-        IntentWrite::Guard => false,
+        IntentWrite::Guard | IntentWrite::Append(_) => false,
         IntentWrite::Put { .. } => true,
         // Deleting an absent key produces no event.
         IntentWrite::Delete => events.iter().any(|event| event.key() == key),

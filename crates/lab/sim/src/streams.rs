@@ -54,4 +54,8 @@ pub struct StreamCounters {
     pub fenced: u64,
     /// Commands of compaction that were proposed.
     pub compactions: u64,
+    /// Commits over several groups that have appended messages.
+    pub orders: u64,
+    /// Messages of change feeds.
+    pub changes: u64,
 }

@@ -88,6 +88,8 @@ pub enum Property {
     /// A `read_committed` consumer of a compacted topic gets only committed messages, and the newest one of each key. Offsets are
     /// published by the commit of their transaction, and by nothing else.
     CommittedMessages,
+    /// A change feed has each change of its source up to its position, once and in order.
+    Feeds,
     /// No planned move takes a copy of a group from it before another store has one.
     Copies,
     /// Clients are sent only to stores that have the data of the group.

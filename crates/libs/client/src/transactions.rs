@@ -1,9 +1,9 @@
-//! Commits and reads over several key spaces, znodes and files (`docs/guides/transactions.md`). They need Synod, and the
+//! Commits and reads over several key spaces, znodes, files and topics (`docs/guides/transactions.md`). They need Synod, and the
 //! endpoints of the cluster, not those of a key space.
 //!
 //! ```no_run
 //! # async fn example() -> Result<(), synod_client::Error> {
-//! use synod_client::transactions::Commit;
+//! use synod_client::transactions::{Commit, Message};
 //! use synod_client::{Client, Compare, Error, Options};
 //!
 //! let client = Client::connect(["127.0.0.1:2379"], Options::default())?;
@@ -14,7 +14,8 @@
 //!     .id("order-42")
 //!     .when(Compare::value("stock/bolt", "12"))
 //!     .put("stock/bolt", "11")
-//!     .put(("orders", "invoice/42"), "1 bolt");
+//!     .put(("orders", "invoice/42"), "1 bolt")
+//!     .produce(Message::new("sales", "1 bolt").key("42"));
 //! println!("{:?}", transactions.commit(sale).await?.outcome);
 //!
 //! // A closure runs again if a key that it has read has changed.
@@ -34,9 +35,11 @@
 mod closure;
 mod commit;
 mod credentials;
+mod message;
 
 pub use closure::Transaction;
 pub use commit::{Commit, CommitAnswer, File, Key, Outcome};
+pub use message::{Advance, Message};
 pub use pb::Protocol;
 
 use crate::{Call, Client, Error, Fate, KeyValue, Kind};
@@ -54,7 +57,7 @@ const ID_IS_TAKEN: &str = "belongs to another commit";
 
 /// A client with credentials for key spaces. Clones share connections and tokens.
 ///
-/// The client's own user counts for the default key space, znodes and files, and nowhere else.
+/// The client's own user counts for the default key space, znodes, files and topics, and nowhere else.
 #[derive(Clone, Debug)]
 pub struct Transactions {
     client: Client,

@@ -1,4 +1,4 @@
-//! Commits over several key spaces, znodes and files, and their outcomes.
+//! Commits over several key spaces, znodes, files and topics, and their outcomes.
 
 use super::Clauses;
 use super::credentials::CredentialFlags;
@@ -20,7 +20,7 @@ use synod_client::{Compare, Error};
 const ZNODE_PREFIX: &[u8] = b"zk:/";
 
 /// What makes a transaction a commit, for messages.
-const COMMIT: &str = "`in`, znodes, files, --id or --commit";
+const COMMIT: &str = "`in`, znodes, files, topics, --id or --commit";
 
 /// The flags that only commits have.
 #[derive(Args, Clone, Debug)]
@@ -143,6 +143,8 @@ fn add_operation(commit: Commit, clause: &Clause<'_, Operation>) -> Result<Commi
     };
     match clause.body.clone() {
         Operation::RenameFile(source, target) => Ok(commit.rename_file(source, target)),
+        Operation::Produce(message) => Ok(commit.produce(message)),
+        Operation::Advance(advance) => Ok(commit.advance(advance)),
         Operation::DeleteFile(file) => Ok(commit.delete_file(file)),
         Operation::Keys(Request::RequestPut(put)) if put.lease != 0 => {
             refuse("--lease", "a commit attaches no key to a lease")
@@ -171,10 +173,16 @@ fn refuse_file<T>(clause: &Clause<'_, T>, key: &[u8], why: &str) -> Result<(), P
 
 fn report(answer: CommitAnswer, clauses: &Clauses<'_>) -> Report {
     let succeeded = answer.outcome == Outcome::Committed;
-    let failed = answer.failed_condition.and_then(|at| Some((at + 1, clauses.conditions.get(at)?)));
+    let advances = clauses.success.iter().filter(|it| matches!(it.body, Operation::Advance(_)));
+    let mut conditions =
+        clauses.conditions.iter().map(|it| it.text).chain(advances.map(|it| it.text));
+    let failed = answer.failed_condition.and_then(|at| Some((at + 1, conditions.nth(at)?)));
     let reason = match failed {
-        Some((number, clause)) => {
-            format!("condition {number} did not hold: {}", readable(clause.text.as_bytes()))
+        Some((number, text)) if number > clauses.conditions.len() => {
+            format!("the consumer group is at another offset: {}", readable(text.as_bytes()))
+        }
+        Some((number, text)) => {
+            format!("condition {number} did not hold: {}", readable(text.as_bytes()))
         }
         None if succeeded => String::new(),
         None => "a request for its outcome came first; another try needs another id".into(),

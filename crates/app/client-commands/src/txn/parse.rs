@@ -2,12 +2,13 @@
 
 use super::token::{Token, syntax_error, tokens};
 use crate::range::after_prefix;
+use std::str::FromStr;
 use synod_api::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
 use synod_api::etcdserverpb::request_op::Request;
 use synod_api::etcdserverpb::{Compare, DeleteRangeRequest, PutRequest, RangeRequest};
 use synod_cli::problem::Problem;
 use synod_cli::text::id;
-use synod_client::transactions::{File, Key};
+use synod_client::transactions::{Advance, File, Key, Message};
 
 /// How the name of a file begins.
 pub(super) const FILE_SCHEME: &str = "s3://";
@@ -32,6 +33,10 @@ pub(super) enum Operation {
     RenameFile(File, File),
     /// `del s3://BUCKET/KEY`.
     DeleteFile(File),
+    /// `produce`.
+    Produce(Message),
+    /// `advance`.
+    Advance(Advance),
 }
 
 /// Removes `in KEYSPACE` from the front of the tokens, and returns the name.
@@ -125,14 +130,75 @@ fn lease_id(text: &str, given: &[u8]) -> Result<i64, Problem> {
     id(&String::from_utf8_lossy(given)).map_err(|why| syntax_error(text, &why))
 }
 
-const VERBS: &str = "an operation is `get`, `put`, `del` or `mv`";
+const VERBS: &str = "an operation is `get`, `put`, `del`, `mv`, `produce` or `advance`";
 
-/// Parses `[in KEYSPACE]` and an operation on keys, or an operation on files.
+/// Parses `[in KEYSPACE]` and an operation on keys, or an operation on files or topics.
 pub(super) fn operation(text: &str) -> Result<Clause<'_, Operation>, Problem> {
     let (key_space, mut words) = Words::of(text)?;
     let verb = words.next(VERBS)?;
-    let key = words.key()?;
     let body = match verb.as_slice() {
+        b"produce" | b"advance" if !key_space.is_empty() => {
+            return Err(syntax_error(text, "topics are in no key space: leave out `in`"));
+        }
+        b"produce" => Operation::Produce(message(&mut words)?),
+        b"advance" => Operation::Advance(advance(&mut words)?),
+        verb => on_keys_or_files(verb, &key_space, &mut words)?,
+    };
+    words.end()?;
+    Ok(Clause { text, key_space, body })
+}
+
+/// Parses the rest of `produce TOPIC [--key KEY] [--partition N] [--header NAME=VALUE]... VALUE|--tombstone`.
+fn message(words: &mut Words<'_>) -> Result<Message, Problem> {
+    let text = words.text;
+    let (key, partition) = (words.option("--key")?, words.option("--partition")?);
+    let headers: Vec<_> =
+        std::iter::from_fn(|| words.option("--header").transpose()).collect::<Result<_, _>>()?;
+    let is_tombstone = words.take("--tombstone").is_some();
+    if words.rest.iter().any(|(word, quoted)| !quoted && word.starts_with(b"--")) {
+        return Err(syntax_error(
+            text,
+            "the options are --key, --partition, --header and --tombstone; quote a value that begins with --",
+        ));
+    }
+    let topic: String = words.parsed("the topic is missing")?;
+    let mut message = match (is_tombstone, key) {
+        (true, Some(key)) => Message::tombstone(topic, key),
+        (true, None) => return Err(syntax_error(text, "a tombstone needs --key")),
+        (false, key) => key
+            .into_iter()
+            .fold(Message::new(topic, words.next("the value is missing")?), Message::key),
+    };
+    for header in headers {
+        let mut halves = header.splitn(2, |byte| *byte == b'=');
+        let header = halves.next().and_then(parsed::<String>).zip(halves.next());
+        let (name, value) = header.ok_or_else(|| syntax_error(text, "a header is NAME=VALUE"))?;
+        message = message.header(name, value.to_vec());
+    }
+    let Some(partition) = partition else { return Ok(message) };
+    Ok(message.partition(
+        parsed(&partition).ok_or_else(|| syntax_error(text, "a partition is a number from 0"))?,
+    ))
+}
+
+/// Parses the rest of `advance GROUP TOPIC PARTITION FROM TO`.
+fn advance(words: &mut Words<'_>) -> Result<Advance, Problem> {
+    const FORM: &str = "write `advance GROUP TOPIC PARTITION FROM TO`, with three numbers";
+    let (group, topic): (String, String) = (words.parsed(FORM)?, words.parsed(FORM)?);
+    Ok(Advance::new(group, topic, words.parsed(FORM)?, words.parsed(FORM)?..words.parsed(FORM)?))
+}
+
+fn parsed<T: FromStr>(word: &[u8]) -> Option<T> {
+    str::from_utf8(word).ok()?.parse().ok()
+}
+
+fn on_keys_or_files(
+    verb: &[u8],
+    key_space: &str,
+    words: &mut Words<'_>,
+) -> Result<Operation, Problem> {
+    let (text, key) = (words.text, words.key()?);
+    Ok(match verb {
         b"mv" if !key_space.is_empty() => {
             return Err(syntax_error(text, "files are in no key space: leave out `in`"));
         }
@@ -146,10 +212,8 @@ pub(super) fn operation(text: &str) -> Result<Clause<'_, Operation>, Problem> {
             }
             Operation::DeleteFile(file(text, &key)?)
         }
-        verb => Operation::Keys(on_keys(verb, key, &mut words)?),
-    };
-    words.end()?;
-    Ok(Clause { text, key_space, body })
+        verb => Operation::Keys(on_keys(verb, key, words)?),
+    })
 }
 
 /// Parses `s3://BUCKET/KEY`.
@@ -222,6 +286,19 @@ impl<'a> Words<'a> {
         let index = self.rest.iter().position(is_it)?;
         self.rest.remove(index);
         Some(index)
+    }
+
+    fn parsed<T: FromStr>(&mut self, wrong: &str) -> Result<T, Problem> {
+        parsed(&self.next(wrong)?).ok_or_else(|| syntax_error(self.text, wrong))
+    }
+
+    /// Removes an option and the word after it.
+    fn option(&mut self, option: &str) -> Result<Option<Vec<u8>>, Problem> {
+        let Some(index) = self.take(option) else { return Ok(None) };
+        if index >= self.rest.len() {
+            return Err(syntax_error(self.text, &format!("a word is missing after {option}")));
+        }
+        Ok(Some(self.rest.remove(index).0))
     }
 
     fn prefix_end(&mut self, key: &[u8]) -> Vec<u8> {

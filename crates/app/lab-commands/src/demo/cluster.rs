@@ -120,7 +120,7 @@ async fn is_leader(plan: &NodePlan) -> Result<bool, Box<dyn std::error::Error>> 
 fn plans(directory: &Path) -> std::io::Result<Vec<NodePlan>> {
     let any = || TcpListener::bind(("127.0.0.1", 0));
     // All sockets stay open until the last port is known, so that no port is found twice.
-    let held = (0..2 * NODES).map(|_| any()).collect::<Result<Vec<_>, _>>()?;
+    let held = (0..3 * NODES).map(|_| any()).collect::<Result<Vec<_>, _>>()?;
     let ports = held.iter().map(|it| Ok(it.local_addr()?.port()));
     let ports = ports.collect::<std::io::Result<Vec<_>>>()?;
     let plan = |(number, ports): (u16, &[u16])| {
@@ -135,12 +135,12 @@ fn plans(directory: &Path) -> std::io::Result<Vec<NodePlan>> {
             zookeeper_port: None,
             s3_port: None,
             webhdfs_port: None,
-            kafka_port: None,
+            kafka_port: Some(ports[2]),
             postgres_port: None,
             data,
         }
     };
-    Ok((1..).zip(ports.chunks(2)).map(plan).collect())
+    Ok((1..).zip(ports.chunks(3)).map(plan).collect())
 }
 
 fn cannot(what: &str, why: impl std::fmt::Display) -> Failed {

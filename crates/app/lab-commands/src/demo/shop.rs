@@ -1,4 +1,4 @@
-//! Sells bolts while the leader is killed. Each sale is one commit over two key spaces, a znode and a file, and a reader
+//! Sells bolts while the leader is killed. Each sale is one commit over two key spaces, a znode, a file and a message, and a reader
 //! checks that it never sees half of one.
 
 use super::cluster::Cluster;
@@ -11,9 +11,9 @@ use std::net::TcpListener;
 use std::path::Path;
 use std::time::Duration;
 use synod_cli::exit::Exit;
-use synod_client::transactions::{Commit, Key, Outcome, Transactions};
+use synod_client::transactions::{Commit, Key, Message, Outcome, Transactions};
 use synod_client::{Client, Compare, KeyValue, Options};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 /// Number of bolts in stock at first. All are sold.
 pub(super) const BOLTS: usize = 20;
@@ -40,6 +40,10 @@ pub(super) struct Measured {
     pub(super) torn: usize,
     /// Whether the first sale, sent again at the end, was recognized by its id.
     pub(super) is_recognized: bool,
+    /// The number of the sale in each message of the commits.
+    pub(super) messages: Vec<usize>,
+    /// The number of the sale in each message of the feed of invoices.
+    pub(super) events: Vec<usize>,
 }
 
 /// Runs the experiment.
@@ -63,10 +67,34 @@ pub(super) async fn run(
         tokio::try_join!(seller, read_while(&transactions, &is_open))?;
     let is_recognized = transactions.commit(sale(1)).await.map_err(failed)?.is_repeated;
     let published = synod(&endpoints, &["files", "ls", "shop/invoices/"]).await?.lines().count();
-    Ok(Measured { killed, committed, published, reads, torn, is_recognized })
+    let (messages, events) = (
+        consume(&endpoints, "sales", "value").await?,
+        consume(&endpoints, "invoices", "key").await?,
+    );
+    Ok(Measured { killed, committed, published, reads, torn, is_recognized, messages, events })
 }
 
-/// Creates the key space, and uploads an invoice for each sale.
+/// Waits until a topic has a message for each sale. Returns the number at the end of a field of all its messages.
+async fn consume(endpoints: &[String], topic: &str, field: &str) -> Result<Vec<usize>, Failed> {
+    let waited = timeout(
+        REQUEST_TIMEOUT,
+        synod(endpoints, &["consume", topic, "--from-beginning", "--count", &BOLTS.to_string()]),
+    )
+    .await;
+    waited.map_err(|_| failed(format!("the topic {topic} lacks messages")))??;
+    let number = |line: &str| {
+        serde_json::from_str::<serde_json::Value>(line).ok()?[field]
+            .as_str()?
+            .rsplit('/')
+            .next()?
+            .parse()
+            .ok()
+    };
+    let printed = synod(endpoints, &["--output", "json", "consume", topic, "--to-end"]).await?;
+    Ok(printed.lines().map(|line| number(line).unwrap_or(0)).collect())
+}
+
+/// Creates the key space and the topics, and uploads an invoice for each sale.
 async fn prepare(endpoints: &[String], directory: &Path) -> Result<(), Failed> {
     let free = TcpListener::bind(("127.0.0.1", 0)).and_then(|listener| listener.local_addr());
     let port = free.map_err(failed)?.port().to_string();
@@ -77,7 +105,11 @@ async fn prepare(endpoints: &[String], directory: &Path) -> Result<(), Failed> {
         fs::write(invoices.join(order.to_string()), "1 bolt\n").map_err(failed)?;
     }
     let upload = ["files", "put", "-r", &invoices.to_string_lossy(), "shop/new", "--create-bucket"];
-    synod(endpoints, &upload).await.map(drop)
+    synod(endpoints, &upload).await?;
+    synod(endpoints, &["topic", "create", "sales"]).await?;
+    synod(endpoints, &["topic", "create", "invoices", "--follow", "s3://shop/invoices/"])
+        .await
+        .map(drop)
 }
 
 /// Writes the numbers that hold after so many sales.
@@ -91,6 +123,7 @@ fn sale(order: usize) -> Commit {
         .id(format!("order-{order}"))
         .when(Compare::value(STOCK, (BOLTS + 1 - order).to_string()))
         .rename_file(("shop", format!("new/{order}")), ("shop", format!("invoices/{order}")))
+        .produce(Message::new("sales", order.to_string()).key("bolt"))
 }
 
 /// Returns the name of the leader that was killed halfway, and the number of sales that committed.

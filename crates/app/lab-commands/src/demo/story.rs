@@ -1,4 +1,4 @@
-//! The six chapters of the demonstration, and their texts.
+//! The seven chapters of the demonstration, and their texts.
 
 use super::cluster::Cluster;
 use super::printer::{Printer, seconds};
@@ -11,7 +11,9 @@ use synod_consensus::Protocol;
 /// Runs all chapters. Returns whether the results are as expected.
 pub(super) async fn run(directory: &Path) -> Result<bool, Failed> {
     let mut printer = Printer::new();
-    println!("Locks, the failure of a leader, and transactions: six chapters, less than a minute.");
+    println!(
+        "Locks, the failure of a leader, and transactions: seven chapters, less than a minute."
+    );
     with_lock_file(directory, &mut printer).await?;
     let raft = on(Protocol::Raft, directory, &mut printer).await?;
     printer.chapter("5. The same on Multi-Paxos");
@@ -114,6 +116,10 @@ async fn leader_dies(
     Ok(lost == 0)
 }
 
+fn is_exact(orders: &[usize]) -> bool {
+    orders.iter().copied().eq(1..=BOLTS)
+}
+
 async fn in_a_shop(directory: &Path, printer: &mut Printer) -> Result<bool, Failed> {
     printer.chapter("6. One commit over two key spaces, a znode and a file");
     printer.text(&format!(
@@ -124,13 +130,37 @@ async fn in_a_shop(directory: &Path, printer: &mut Printer) -> Result<bool, Fail
         left = BOLTS - 1
     ));
     let mut cluster = Cluster::start(&directory.join("shop"), Protocol::Raft).await?;
-    let shop::Measured { killed, committed, published, reads, torn, is_recognized } =
-        shop::run(&mut cluster, directory, printer).await?;
+    let shop::Measured {
+        killed,
+        committed,
+        published,
+        reads,
+        torn,
+        is_recognized,
+        messages,
+        events,
+    } = shop::run(&mut cluster, directory, printer).await?;
     cluster.stop().await;
     let verdict = if is_recognized { "recognized" } else { "NOT recognized" };
     printer.text(&format!(
         "The leader {killed} was killed halfway. {committed} sales committed, and {published} invoices are published.\n\
          {torn} of {reads} reads saw half a sale. Sent again, order-1 was {verdict} by its id."
     ));
-    Ok(committed == BOLTS && published == BOLTS && torn == 0 && is_recognized)
+    printer.chapter("7. Messages in those commits, and a change feed");
+    let verdict = |orders: &[usize]| {
+        if is_exact(orders) { "each once and in order" } else { "but NOT each once and in order" }
+    };
+    printer.text(&format!(
+        "Each sale also had an operation like --then 'produce sales --key bolt 1', and a topic followed the invoices:\n\
+         synod topic create invoices --follow s3://shop/invoices/\n\
+         A consumer of Kafka's protocol read {} sales, {}.\n\
+         It read {} events of invoices, {}.",
+        messages.len(), verdict(&messages), events.len(), verdict(&events)
+    ));
+    Ok(is_exact(&messages)
+        && is_exact(&events)
+        && committed == BOLTS
+        && published == BOLTS
+        && torn == 0
+        && is_recognized)
 }

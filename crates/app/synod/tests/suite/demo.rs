@@ -19,6 +19,10 @@ fn the_demonstration_shows_what_it_says_and_leaves_nothing_behind() {
     assert_eq!(told.matches(": 0 updates were lost").count(), 2, "under both protocols:\n{told}");
     assert_eq!(told.matches("The late write was refused").count(), 2, "{told}");
     assert_eq!(told.matches("and 0 of them are lost").count(), 2, "{told}");
+    assert!(
+        told.contains("20 sales, each once") && told.contains("20 events of invoices, each once"),
+        "{told}"
+    );
     assert!(told.contains("20 sales committed, and 20 invoices"), "{told}");
     let left: Vec<_> = std::fs::read_dir(temporary.path()).unwrap().collect();
     assert!(left.is_empty(), "{left:?}");

@@ -23,8 +23,10 @@ impl Access {
     /// # Errors
     /// [`Denied`] in addition, and [`Refused::DiskFull`] or [`Refused::Corrupt`] for a client while an alarm is raised.
     pub async fn propose(&self, command: &Command) -> Result<Applied, Failure> {
-        if let Command::Compact { .. } = command {
+        if let Command::Compact { revision } = command {
             self.depend_on(Need::Root);
+            self.decide(|| self.check(command)).await?;
+            self.environment().history_reader.release(self.group(), *revision).await?;
         }
         if self.needs_newest_leases(command) {
             self.linearize().await?;
@@ -43,6 +45,23 @@ impl Access {
         command: &Command,
     ) -> Result<Applied, Failure> {
         self.propose_checked(command, || self.meets_all(needs).map_err(denied)).await
+    }
+
+    /// Like [`Access::propose_needing`], but waits for the commits whose intents are in the way.
+    ///
+    /// # Errors
+    /// [`Refused::TooManyRequests`] in addition, if commits keep holding the keys.
+    pub async fn propose_after_commits(
+        &self,
+        needs: &[Need],
+        command: &Command,
+    ) -> Result<Applied, Failure> {
+        for _ in 0..synod_transaction::ATTEMPTS_MAX {
+            let applied = self.propose_needing(needs, command).await?;
+            let Err(Refusal::BlockedByIntent(owner)) = applied.result else { return Ok(applied) };
+            self.resolve_intent(owner).await?;
+        }
+        Err(Failure::Refused(Refused::TooManyRequests))
     }
 
     async fn propose_checked(

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use synod_auth::{Caller, Need};
 use synod_consensus::GroupId;
 use synod_mvcc::{
-    Author, Command, Commit, CommitProtocol, IntentWrite, Part, Refusal, RightsCheck,
+    Author, Command, Commit, CommitProtocol, IntentWrite, KeyRange, Part, Refusal, RightsCheck,
     TransactionCommand,
 };
 use synod_transaction::{
@@ -123,6 +123,32 @@ impl Access {
                 return Ok(outcome);
             }
         }
+    }
+
+    /// Like [`Access::linearize`], for a reader that ignores intents: the local state then also has every two-phase commit that was
+    /// decided before this call. It waits for no undecided one.
+    ///
+    /// # Errors
+    /// This group cannot confirm its state, or it has intents and the default key space cannot.
+    pub async fn linearize_commits(&self) -> Result<(), Failure> {
+        let unreadable = |fatal: synod_mvcc::Fatal| Failure::Fatal(fatal.to_string());
+        self.linearize().await?;
+        let (node, default) = (self.as_node(), self.as_node().in_group(GroupId::DEFAULT));
+        let owners = node.reader_now()?.intent_owners(&KeyRange::all()).map_err(unreadable)?;
+        if owners.is_empty() {
+            return Ok(());
+        }
+        default.linearize().await?;
+        let decisions = default.reader_now()?;
+        // A decision is removed only after its resolve, which the local state has after this.
+        self.linearize().await?;
+        for owner in owners {
+            let is_decided = decisions.decision(owner).map_err(unreadable)?.is_some();
+            if is_decided && node.reader_now()?.prepared(owner).map_err(unreadable)?.is_some() {
+                self.resolve_intent(owner).await?;
+            }
+        }
+        Ok(())
     }
 
     /// See [`Transactions::settle_id`].

@@ -21,7 +21,7 @@ pub(crate) type Outcome<T> = Result<T, ReadError>;
 pub(crate) struct ServiceChanges {
     pub(crate) leases: LeaseChanges,
     pub(crate) tree: TreeChanges,
-    partitions: PartitionChanges,
+    pub(crate) partitions: PartitionChanges,
 }
 
 impl KeySpace {

@@ -11,7 +11,7 @@ use super::layout::{
 use super::{AppendOutcome, AppendRefusal, PartitionCommand, PartitionReply};
 use crate::keyspace::Draft;
 use crate::layout::Kind;
-use crate::{Fatal, KeySpaceFault};
+use crate::{Fatal, KeySpaceFault, Messages};
 use std::collections::{BTreeMap, BTreeSet};
 use synod_partitions::{
     Admission, Batch, OutOfSequence, Partition, PartitionId, Place, Producer, Serial, TopicId,
@@ -79,8 +79,23 @@ impl PartitionChanges {
         Ok(reply)
     }
 
+    /// Appends the batch of a commit, unless its topic was dropped.
+    pub(crate) fn append_committed(
+        &mut self,
+        draft: &mut Draft<'_>,
+        messages: &Messages,
+    ) -> Result<(), Fatal> {
+        let id = messages.partition;
+        if self.append(draft, (id, &messages.batch, None), messages.time_ms, false)?.result.is_ok()
+        {
+            let key = draft.layout().partition(id);
+            draft.batch_mut().put(key, partition_record(&self.partitions[&id]));
+        }
+        Ok(())
+    }
+
     /// The partition as drafted so far; `None` if its topic was dropped.
-    fn partition(
+    pub(crate) fn partition(
         &self,
         draft: &mut Draft<'_>,
         id: PartitionId,

@@ -1,6 +1,7 @@
 //! Encodes the commands of partitions. `docs/format/streams.md` has the byte tables.
 
 use super::{Append, Compaction, DatedBatch, Marker, PartitionCommand};
+use crate::Messages;
 use crate::codec::{read_all, write_all};
 use synod_codec::{DecodeError, Reader, Writer};
 use synod_partitions::{Batch, PartitionId, Serial, TopicId};
@@ -93,6 +94,21 @@ fn read_append(input: &mut Reader) -> Result<Append, DecodeError> {
         append.transactions = read_all(input, "transactions", Reader::varint)?;
     }
     Ok(append)
+}
+
+impl Messages {
+    pub(crate) fn write<'a>(&self, out: &'a mut Writer) -> &'a mut Writer {
+        write_partition(out, self.partition).signed(self.time_ms).bytes(self.batch.bytes())
+    }
+
+    pub(crate) fn read(input: &mut Reader) -> Result<Self, DecodeError> {
+        let (partition, time_ms, batch) =
+            (read_partition(input)?, input.signed()?, read_batch(input)?);
+        if batch.sequence().is_some() || batch.is_marker() {
+            return Err(DecodeError::Invalid("the batch of a commit has a producer"));
+        }
+        Ok(Self { partition, time_ms, batch })
+    }
 }
 
 impl Marker {

@@ -144,6 +144,10 @@ impl Log {
 }
 
 impl PartitionModel {
+    pub(crate) fn is_dropped(&self, topic: TopicId) -> bool {
+        self.dropped.contains_key(&topic)
+    }
+
     pub(crate) fn carry_out(&mut self, command: &PartitionCommand) -> PartitionReply {
         match command {
             PartitionCommand::Append(append) | PartitionCommand::Resume(append) => {

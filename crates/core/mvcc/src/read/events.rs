@@ -17,14 +17,17 @@ pub type EventAndPrevious = (Event, Option<KeyValue>);
 
 /// The next event to read.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(crate) struct Cursor {
-    pub(crate) revision: Revision,
-    pub(crate) sub_revision: u32,
+pub struct Cursor {
+    /// Its revision.
+    pub revision: Revision,
+    /// Its position among all events of that revision, from 0.
+    pub sub_revision: u32,
 }
 
 impl Cursor {
     /// The first event of a revision.
-    pub(crate) fn at(revision: Revision) -> Self {
+    #[must_use]
+    pub fn at(revision: Revision) -> Self {
         Self { revision, sub_revision: 0 }
     }
 }
@@ -228,6 +231,37 @@ impl Reader {
         let mut collector = Collector::new(&filter, budget);
         self.offer_stored(Cursor::at(from), to.min(self.revision()), &mut collector)?;
         Ok(collector.finish().events)
+    }
+
+    /// The next events in a range, about `bytes_max` of them, and where to continue. It looks at a limited
+    /// number of events, so it may return none before the end.
+    ///
+    /// # Errors
+    /// [`Refusal::Compacted`] unless `from` is after the compact revision.
+    pub fn events_in(
+        &self,
+        range: KeyRange,
+        from: Cursor,
+        (want_previous, bytes_max): (bool, usize),
+    ) -> Result<(Vec<EventAndPrevious>, Cursor), ReadError> {
+        /// A few milliseconds of reading.
+        const EXAMINED_MAX: usize = 4096;
+        self.check_shown(&range)?;
+        if from.revision <= self.compact_revision() {
+            return Err(Refusal::Compacted { at: self.compact_revision() }.into());
+        }
+        if from.revision > self.revision() {
+            return Ok((Vec::new(), from));
+        }
+        let filter = EventFilter { range, no_put: false, no_delete: false, want_previous };
+        let budget = ReadBudget {
+            examined_max: EXAMINED_MAX,
+            bytes_max,
+            revision_bytes_max: usize::MAX,
+            fragment: true,
+        };
+        let read = self.read_events(from, &filter, budget)?;
+        Ok((read.events, read.stopped_at.unwrap_or(Cursor::at(self.revision().next()))))
     }
 
     /// Reads the wanted events from `from` up to the newest revision. The caller has checked that

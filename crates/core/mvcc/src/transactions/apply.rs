@@ -6,6 +6,7 @@
 
 use super::{Access, IntentSource, decide};
 use crate::keyspace::{Draft, Outcome, ServiceChanges};
+use crate::partitions::PartitionChanges;
 use crate::read::holds;
 use crate::znodes::path_of;
 use crate::{
@@ -27,7 +28,9 @@ impl KeySpace {
         match command {
             TransactionCommand::Prepare(attempt, part) => self.prepare(draft, attempt, part)?,
             TransactionCommand::Commit(commit) => self.commit_part(draft, services, commit)?,
-            TransactionCommand::Resolve(transaction, fate) => resolve(draft, *transaction, *fate)?,
+            TransactionCommand::Resolve(transaction, fate) => {
+                resolve(draft, &mut services.partitions, *transaction, *fate)?
+            }
             TransactionCommand::RaiseFloor(floor) => decide::raise_floor(draft, *floor)?,
             TransactionCommand::Forget(transactions) => decide::forget(draft, transactions)?,
             TransactionCommand::Pause(id) => decide::pause(draft, *id)?,
@@ -35,7 +38,13 @@ impl KeySpace {
                 return Ok(TransactionReply::Settled(decide::settle(draft, *transaction, *start)?));
             }
             TransactionCommand::Vote { attempt, ballot, step } => {
-                return Ok(TransactionReply::Voted(decide::vote(draft, attempt, *ballot, *step)?));
+                return Ok(TransactionReply::Voted(decide::vote(
+                    draft,
+                    &mut services.partitions,
+                    attempt,
+                    *ballot,
+                    *step,
+                )?));
             }
             TransactionCommand::Resume(id) => {
                 return Ok(TransactionReply::Resumed { has_lasted: decide::resume(draft, *id)? });
@@ -81,6 +90,10 @@ impl KeySpace {
         if let Some(attempt) = attempt {
             decide::check_open(draft, attempt)?;
         }
+        // Otherwise a backup could have a feed's message without the change that it reports.
+        if part.appends() && !draft.ledger()?.pauses.is_empty() {
+            return Err(Refusal::Paused.into());
+        }
         for (key, _) in intents_by_key(part)?.into_iter().filter(|(_, write)| !write.is_guard()) {
             draft.check_key_intent(key)?;
         }
@@ -94,7 +107,7 @@ impl KeySpace {
         }
         for (key, write) in &part.writes {
             if author.is_none() || path_of(key).is_none() {
-                write_out(draft, key, write.clone())?;
+                write_out(draft, &mut services.partitions, key, write.clone())?;
             }
         }
         Ok(attempt.as_ref().map_or(Ok(()), |attempt| decide::record_commit(draft, attempt))?)
@@ -103,7 +116,7 @@ impl KeySpace {
     fn check_leases(&self, part: &Part) -> Result<(), Refusal> {
         let missing = part.writes.iter().any(|(_, write)| match write {
             IntentWrite::Put { lease, .. } => *lease != LeaseId::NONE && !self.lease_lives(*lease),
-            IntentWrite::Delete | IntentWrite::Guard => false,
+            IntentWrite::Delete | IntentWrite::Guard | IntentWrite::Append(_) => false,
         });
         if missing { Err(Refusal::LeaseNotFound) } else { Ok(()) }
     }
@@ -139,6 +152,13 @@ fn check_conditions(draft: &mut Draft<'_>, part: &Part) -> Outcome<()> {
             return Err(Refusal::PreconditionFailed.into());
         }
     }
+    for (_, write) in &part.writes {
+        if let IntentWrite::Append(it) = write
+            && PartitionChanges::default().partition(draft, it.partition)?.is_none()
+        {
+            return Err(Refusal::PreconditionFailed.into());
+        }
+    }
     for (at, compare) in part.conditions.iter().enumerate() {
         if !holds(&on_one_key(compare), draft)? {
             return Err(Refusal::ConditionFailed { at }.into());
@@ -150,20 +170,37 @@ fn check_conditions(draft: &mut Draft<'_>, part: &Part) -> Outcome<()> {
 /// Removes the intents of a transaction, and turns them into versions if it is committed.
 pub(super) fn resolve(
     draft: &mut Draft<'_>,
+    partitions: &mut PartitionChanges,
     transaction: TransactionId,
     fate: Fate,
 ) -> Result<(), Fatal> {
     let Some(record) = draft.prepared(transaction)? else { return Ok(()) };
+    if fate == Fate::Committed && draft.has_fault(KeySpaceFault::AppendAtEveryResolve) {
+        for (_, intent) in
+            draft.intents()?.into_iter().filter(|(_, it)| it.transaction == transaction)
+        {
+            if let IntentWrite::Append(it) = intent.write
+                && partitions.partition(draft, it.partition)?.is_some_and(|it| it.end == 1)
+            {
+                return partitions.append_committed(draft, &it);
+            }
+        }
+    }
     for key in &record.keys {
         if let (Some(intent), Fate::Committed) = (draft.take_intent(key, transaction)?, fate) {
-            write_out(draft, key, intent.write)?;
+            write_out(draft, partitions, key, intent.write)?;
         }
     }
     draft.remove_prepared(transaction);
     Ok(())
 }
 
-fn write_out(draft: &mut Draft<'_>, key: &Bytes, write: IntentWrite) -> Result<(), Fatal> {
+fn write_out(
+    draft: &mut Draft<'_>,
+    partitions: &mut PartitionChanges,
+    key: &Bytes,
+    write: IntentWrite,
+) -> Result<(), Fatal> {
     match write {
         IntentWrite::Put { value, lease } => {
             let previous = draft.current(key)?;
@@ -174,6 +211,7 @@ fn write_out(draft: &mut Draft<'_>, key: &Bytes, write: IntentWrite) -> Result<(
                 draft.delete_key(previous);
             }
         }
+        IntentWrite::Append(messages) => partitions.append_committed(draft, &messages)?,
         IntentWrite::Guard => {}
     }
     Ok(())

@@ -3,8 +3,8 @@
 use crate::codec::{read_all, read_compare, write_all, write_compare};
 use crate::znodes::{read_identity, write_identity};
 use crate::{
-    Attempt, Author, Commit, CommitProtocol, Fate, IntentWrite, LeaseId, Part, TransactionCommand,
-    TransactionId, VoteStep,
+    Attempt, Author, Commit, CommitProtocol, Fate, IntentWrite, LeaseId, Messages, Part,
+    TransactionCommand, TransactionId, VoteStep,
 };
 use bytes::Bytes;
 use synod_codec::{DecodeError, Reader, Writer};
@@ -30,6 +30,7 @@ pub(super) mod write_tag {
     pub(crate) const PUT: u8 = 1;
     pub(crate) const DELETE: u8 = 2;
     pub(crate) const GUARD: u8 = 3;
+    pub(crate) const APPEND: u8 = 4;
 }
 
 /// Writes a command, behind the tag of the service.
@@ -205,6 +206,7 @@ fn write_write(out: &mut Writer, (key, write): &(Bytes, IntentWrite)) {
         IntentWrite::Put { value, lease } => out.u8(write_tag::PUT).signed(lease.0).bytes(value),
         IntentWrite::Delete => out.u8(write_tag::DELETE),
         IntentWrite::Guard => out.u8(write_tag::GUARD),
+        IntentWrite::Append(messages) => messages.write(out.u8(write_tag::APPEND)),
     };
 }
 
@@ -216,6 +218,7 @@ fn read_write(input: &mut Reader) -> Result<(Bytes, IntentWrite), DecodeError> {
         }
         write_tag::DELETE => IntentWrite::Delete,
         write_tag::GUARD => IntentWrite::Guard,
+        write_tag::APPEND => IntentWrite::Append(Box::new(Messages::read(input)?)),
         other => return Err(DecodeError::UnknownTag("intent's write", other.into())),
     };
     Ok((key, write))

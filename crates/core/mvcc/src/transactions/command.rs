@@ -5,6 +5,7 @@ use crate::{Command, Compare, KeyRange, KeyUse, LeaseId, Revision};
 use bytes::Bytes;
 use std::fmt;
 use synod_consensus::GroupId;
+use synod_partitions::{Batch, PartitionId};
 use synod_znodes::Identity;
 
 /// A command of transactions over several groups. Needs cluster version 3.
@@ -143,10 +144,17 @@ pub struct Part {
 }
 
 impl Part {
-    /// Whether it puts a key.
+    /// Whether it appends to a partition.
+    #[must_use]
+    pub fn appends(&self) -> bool {
+        self.writes.iter().any(|(_, write)| matches!(write, IntentWrite::Append(_)))
+    }
+
+    /// Whether it puts a key, or appends to a partition.
     #[must_use]
     pub fn adds_data(&self) -> bool {
-        self.writes.iter().any(|(_, write)| matches!(write, IntentWrite::Put { .. }))
+        self.appends()
+            || self.writes.iter().any(|(_, write)| matches!(write, IntentWrite::Put { .. }))
     }
 }
 
@@ -164,6 +172,33 @@ pub enum IntentWrite {
     Delete,
     /// Nothing: the key must not change. Guards do not block reads and compares.
     Guard,
+    /// Append a batch. The key is not written: it only locks the partition against other commits. Needs cluster version 4.
+    Append(Box<Messages>),
+}
+
+/// What a commit appends to one partition.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct Messages {
+    /// The partition.
+    pub partition: PartitionId,
+    /// When the node received them, in milliseconds since 1970.
+    pub time_ms: i64,
+    /// A batch without a producer, so that no partition can refuse it after the decision.
+    pub batch: Batch,
+}
+
+impl Messages {
+    /// The key whose intent makes the commits to a partition take turns, so that their messages are in their order.
+    #[must_use]
+    pub fn lock_of(partition: PartitionId) -> Bytes {
+        [b"a/", &partition.topic.0[..], &partition.index.to_be_bytes()].concat().into()
+    }
+
+    /// The entry of [`Part::writes`] that appends them.
+    #[must_use]
+    pub fn into_write(self) -> (Bytes, IntentWrite) {
+        (Self::lock_of(self.partition), IntentWrite::Append(Box::new(self)))
+    }
 }
 
 impl IntentWrite {

@@ -6,6 +6,7 @@
 
 use super::apply::resolve;
 use crate::keyspace::{Draft, Outcome};
+use crate::partitions::PartitionChanges;
 use crate::{
     Attempt, Decision, DecisionRecord, Fatal, KeySpaceFault, PAUSES_MAX, Refusal, Settlement,
     TransactionId, VoteReply, VoteStep,
@@ -55,6 +56,7 @@ pub(super) fn settle(
 
 pub(super) fn vote(
     draft: &mut Draft<'_>,
+    partitions: &mut PartitionChanges,
     attempt: &Attempt,
     ballot: u64,
     step: VoteStep,
@@ -78,7 +80,7 @@ pub(super) fn vote(
         _ => return Ok(before),
     };
     if let VoteStep::Apply(fate) = step {
-        resolve(draft, attempt.transaction, fate)?;
+        resolve(draft, partitions, attempt.transaction, fate)?;
     }
     let decision = Decision::Vote { promised: ballot, accepted };
     draft.put_decision(&DecisionRecord { attempt: attempt.clone(), decision });

@@ -5,7 +5,7 @@
 //! The state record counts them; while the count is 0, no request looks for any.
 
 use super::codec::write_tag;
-use crate::{Fatal, IntentWrite, LeaseId, TransactionId};
+use crate::{Fatal, IntentWrite, LeaseId, Messages, TransactionId};
 use bytes::Bytes;
 use synod_codec::{DecodeError, Reader, Writer};
 
@@ -29,6 +29,7 @@ impl Intent {
     pub fn encode(&self) -> Bytes {
         let value_bytes = match &self.write {
             IntentWrite::Put { value, .. } => value.len(),
+            IntentWrite::Append(messages) => OVERHEAD_BYTES + messages.batch.bytes().len(),
             IntentWrite::Delete | IntentWrite::Guard => 0,
         };
         let mut writer = Writer::with_capacity(OVERHEAD_BYTES + value_bytes);
@@ -39,6 +40,7 @@ impl Intent {
             }
             IntentWrite::Delete => writer.u8(write_tag::DELETE),
             IntentWrite::Guard => writer.u8(write_tag::GUARD),
+            IntentWrite::Append(messages) => messages.write(writer.u8(write_tag::APPEND)),
         };
         writer.into_bytes()
     }
@@ -58,6 +60,11 @@ impl Intent {
             write_tag::DELETE => {
                 reader.finish()?;
                 IntentWrite::Delete
+            }
+            write_tag::APPEND => {
+                let messages = Messages::read(&mut reader)?;
+                reader.finish()?;
+                IntentWrite::Append(Box::new(messages))
             }
             write_tag::GUARD => {
                 reader.finish()?;

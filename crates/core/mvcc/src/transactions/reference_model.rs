@@ -4,9 +4,10 @@
 use crate::reference_model::ReferenceModel;
 use crate::znodes::path_of;
 use crate::{
-    Attempt, Commit, CommitProtocol, Compare, Decision, DecisionRecord, Event, Fate, IntentWrite,
-    KEY_BYTES_MAX, KeyRange, KeyValue, LeaseId, Ledger, PAUSES_MAX, Part, PreparedRecord, Refusal,
-    Settlement, TransactionCommand, TransactionId, TransactionReply, VoteReply, VoteStep,
+    Append, Attempt, Commit, CommitProtocol, Compare, Decision, DecisionRecord, Event, Fate,
+    IntentWrite, KEY_BYTES_MAX, KeyRange, KeyValue, LeaseId, Ledger, PAUSES_MAX, Part,
+    PartitionCommand, PreparedRecord, Refusal, Settlement, TransactionCommand, TransactionId,
+    TransactionReply, VoteReply, VoteStep,
 };
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -142,7 +143,8 @@ impl ReferenceModel {
         for compare in part.preconditions.iter().chain(&part.conditions) {
             self.check_readable(&key_of(compare))?;
         }
-        if part.preconditions.iter().any(fails) {
+        let is_dropped = |(_, write): &(Bytes, IntentWrite)| matches!(write, IntentWrite::Append(it) if self.partitions.is_dropped(it.partition.topic));
+        if part.preconditions.iter().any(fails) || part.writes.iter().any(is_dropped) {
             return Err(Refusal::PreconditionFailed);
         }
         if let Some(at) = part.conditions.iter().position(fails) {
@@ -165,6 +167,9 @@ impl ReferenceModel {
             && (attempt.start < ledger.closed || decisions.contains_key(&attempt.transaction))
         {
             return Err(Refusal::Closed { start: ledger.sequence });
+        }
+        if part.appends() && !ledger.pauses.is_empty() {
+            return Err(Refusal::Paused);
         }
         for (key, _) in wanted_intents(part)?.into_iter().filter(|(_, write)| !write.is_guard()) {
             self.check_writable(&KeyRange::single(key))?;
@@ -274,6 +279,12 @@ impl ReferenceModel {
                 };
                 self.live.insert(kv.key.clone(), kv.clone());
                 self.record_event(Event::Put(kv));
+            }
+            IntentWrite::Append(it) => {
+                self.partitions.carry_out(&PartitionCommand::Append(Append::new(
+                    it.time_ms,
+                    vec![(it.partition, it.batch)],
+                )));
             }
             IntentWrite::Delete if self.live.contains_key(&key) => self.delete_key(&key),
             IntentWrite::Delete | IntentWrite::Guard => {}

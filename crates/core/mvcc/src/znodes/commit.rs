@@ -97,6 +97,6 @@ pub(super) fn change_of(
             }))
         }
         IntentWrite::Delete if exists => Some(Change::Delete { path, version: None }),
-        IntentWrite::Delete | IntentWrite::Guard => None,
+        IntentWrite::Delete | IntentWrite::Guard | IntentWrite::Append(_) => None,
     }
 }

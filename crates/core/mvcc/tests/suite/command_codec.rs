@@ -191,3 +191,21 @@ fn reserved_tags_and_unknown_steps_of_transactions_are_refused() {
     let later = Command::decode(Bytes::from_static(&[1, 20, 12]));
     assert_eq!(later, Err(DecodeError::UnknownTag("command of a transaction", 12)));
 }
+
+#[test]
+fn an_append_in_a_commit_keeps_its_format() {
+    use synod_partitions::{BatchRecipe, PartitionId, Sequence, TopicId};
+    let commit = |sequence| {
+        let batch = BatchRecipe { records: 1, timestamp_ms: 0, sequence, body: b"" }.batch();
+        let partition = PartitionId { topic: TopicId([b'T'; 16]), index: 2 };
+        let writes =
+            vec![synod_mvcc::Messages { partition, time_ms: 3, batch: batch.clone() }.into_write()];
+        let commit = Commit { part: Part { writes, ..Part::default() }, ..Commit::default() };
+        (Command::from(TransactionCommand::Commit(commit)).encode(), batch)
+    };
+    let (encoded, batch) = commit(None);
+    let head =
+        b"\x02\0\0\x01\x16a/TTTTTTTTTTTTTTTT\0\0\0\x02\x04TTTTTTTTTTTTTTTT\x02\0\0\0\x06\x3d";
+    assert!(encoded.ends_with(&[&head[..], batch.bytes(), b"\0\0"].concat()), "{encoded:?}");
+    assert!(Command::decode(commit(Some(Sequence { producer: 1, epoch: 0, first: 0 })).0).is_err());
+}

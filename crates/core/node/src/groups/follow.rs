@@ -124,11 +124,12 @@ async fn compact_history(node: NodeHandle, group: GroupId, configured: Option<Re
     if !node.await_group_record(group).await {
         return;
     }
-    let own = node.service_with_group(group).map(|service| Retention::Period(service.history));
+    let labelled = node.labelled_groups().unwrap_or_default().into_iter().find(|it| it.id == group);
+    let own = labelled.map(|it| Retention::Period(it.label.service.history));
     let retention = own.or(configured);
     if let Some(retention) = retention {
-        let cluster_clock = &node.shared.environment.clock;
-        compact_automatically(node.host().clone(), group, retention, cluster_clock).await;
+        compact_automatically(node.host().clone(), group, retention, &node.shared.environment)
+            .await;
     }
 }
 

@@ -32,6 +32,8 @@ struct Contents {
     source: BackupSource,
     /// Those of `source` that are not skipped.
     services: Vec<(&'static Service, GroupId)>,
+    /// Their data groups, by service group.
+    data_groups: BTreeMap<GroupId, Vec<GroupId>>,
 }
 
 impl Contents {
@@ -39,26 +41,33 @@ impl Contents {
         self.source.key_spaces.iter().map(|it| it.group)
     }
 
-    fn services_in_pause(&self) -> impl Iterator<Item = GroupId> {
-        self.services.iter().filter(|(it, _)| it.pinning == Pinning::InPause).map(|it| it.1)
+    fn services_in_pause(&self) -> impl Iterator<Item = (&'static Service, GroupId)> {
+        self.services.iter().copied().filter(|(it, _)| is_pinned_in_pause(it))
     }
 
     /// The groups that must pause.
     fn groups(&self) -> BTreeSet<GroupId> {
-        self.key_spaces().chain(self.services_in_pause()).collect()
+        let (services, data) =
+            (self.services_in_pause().map(|it| it.1), self.data_groups.values().flatten().copied());
+        self.key_spaces().chain(services).chain(data).collect()
     }
+}
+
+fn is_pinned_in_pause(service: &Service) -> bool {
+    service.pinning == Pinning::InPause || service.data_groups().is_some()
 }
 
 /// The states that one attempt has pinned.
 struct Pins {
     keys: Option<Reader>,
-    key_spaces: BTreeMap<GroupId, Box<dyn PinnedState>>,
+    /// Key spaces and data groups.
+    placed: BTreeMap<GroupId, Box<dyn PinnedState>>,
     services: BTreeMap<GroupId, Reader>,
 }
 
 impl Pins {
     fn has(&self, group: GroupId) -> bool {
-        self.key_spaces.contains_key(&group) || self.services.contains_key(&group)
+        self.placed.contains_key(&group) || self.services.contains_key(&group)
     }
 }
 
@@ -95,7 +104,11 @@ impl NodeHandle {
         let source = self.describe_for_backup()?;
         let mut services = source.services.clone();
         services.retain(|(service, _)| !skipped.contains(&service.name));
-        Ok(Contents { source, services })
+        let (meta, mut data_groups) = (self.reader(&META)?, BTreeMap::new());
+        for (service, group) in &services {
+            data_groups.insert(*group, service.running_groups(&meta).map_err(unreadable)?.data);
+        }
+        Ok(Contents { source, services, data_groups })
     }
 
     /// Adds the accounts, and the groups that need no pause.
@@ -104,24 +117,19 @@ impl NodeHandle {
         let key_space = |settings: &KeySpaceSettings| {
             let accounts =
                 accounts_in(Realm::KeySpace(settings.group), &meta).map_err(unreadable)?;
-            let state = pins.key_spaces.remove(&settings.group);
+            let state = pins.placed.remove(&settings.group);
             Ok(PinnedKeySpace { settings: settings.clone(), accounts, state })
         };
         let key_spaces = source.key_spaces.iter().map(key_space).collect::<Result<_, Failure>>()?;
         let mut services = Vec::new();
         for (service, group) in contents.services {
-            let state = match service.pinning {
-                Pinning::InPause => pins.services.remove(&group),
-                Pinning::AfterPause => self.pin_with_retries(group).await,
+            let state = match is_pinned_in_pause(service) {
+                true => pins.services.remove(&group),
+                false => self.pin_with_retries(group).await,
             };
-            services.push(match state {
-                Some(state) if service.data_groups().is_some() => {
-                    self.pin_with_data_groups(service, (group, state)).await?
-                }
-                state => {
-                    PinnedService { service, state: state.ok_or(UNAVAILABLE), data: Vec::new() }
-                }
-            });
+            let data = contents.data_groups[&group].iter().filter(|_| state.is_some());
+            let data = data.map(|it| (*it, pins.placed.remove(it))).collect();
+            services.push(PinnedService { service, state: state.ok_or(UNAVAILABLE), data });
         }
         Ok(PinnedCluster { source, keys: pins.keys.ok_or(UNAVAILABLE)?, key_spaces, services })
     }
@@ -154,17 +162,26 @@ impl NodeHandle {
     ) -> Result<Pins, Failure> {
         let pause = self.transactions().pause(groups.iter().copied().collect()).await?;
         let is_drained = |group: &GroupId| pause.drained.contains(group);
-        let (mut keys, mut key_spaces) = tokio::join!(
+        let (mut keys, mut placed) = tokio::join!(
             self.pin_own([GroupId::DEFAULT]),
             self.pin_anywhere(contents.key_spaces().filter(is_drained).collect())
         );
         // After the keys, so that the backup has the objects that they mention.
-        let drained: Vec<_> = contents.services_in_pause().filter(is_drained).collect();
-        let mut services = self.pin_own(drained).await;
+        let (drained, mut services): (Vec<_>, _) = (
+            contents.services_in_pause().filter(|it| is_drained(&it.1)).collect(),
+            BTreeMap::new(),
+        );
+        for (service, group) in drained {
+            let data = contents.data_groups[&group].iter().copied().filter(is_drained).collect();
+            if let Some((state, data)) = self.pin_service(service, group, data).await {
+                services.insert(group, state);
+                placed.extend(data);
+            }
+        }
         let lasted = self.transactions().resume(pause).await?;
-        key_spaces.retain(|group, _| lasted.contains(group));
+        placed.retain(|group, _| lasted.contains(group));
         services.retain(|group, _| lasted.contains(group));
-        Ok(Pins { keys: keys.remove(&GroupId::DEFAULT), key_spaces, services })
+        Ok(Pins { keys: keys.remove(&GroupId::DEFAULT), placed, services })
     }
 
     /// Prefers this node's replicas.

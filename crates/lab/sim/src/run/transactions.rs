@@ -67,6 +67,8 @@ pub(super) fn hold(sim: &mut Sim, replayed_logs: &BTreeMap<GroupId, ReplayedLog>
     let (history, transaction_history) = (&sim.history, &sim.transaction_history);
     let evidence = Evidence { replayed_logs, history, transaction_history };
     let committed = atomicity::check(evidence, sim.now)?;
+    sim.counters.streams.orders = sim.check_orders(&committed)?;
+    sim.counters.streams.changes = sim.check_feeds(&replayed_logs[&GroupId::DEFAULT].events)?;
     let is_repeated = |outcome| matches!(outcome, Outcome::Committed { is_repeated: true, .. });
     let outcomes = transaction_history.commits.iter().filter_map(|request| request.outcome());
     let counters = &mut sim.counters;

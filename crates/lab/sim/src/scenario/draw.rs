@@ -287,6 +287,16 @@ impl Scenario {
         }
     }
 
+    /// Like [`Scenario::transactional`], with messages in the commits, and change feeds.
+    #[must_use]
+    pub fn with_messages(seed: u64, protocol: Protocol, stores: usize) -> Self {
+        let base = Self::transactional(seed, protocol, stores);
+        Self {
+            transaction_kinds: TransactionKinds { messages: true, ..base.transaction_kinds },
+            ..base
+        }
+    }
+
     /// Draws the scenario of a seed, with two or three more key spaces and clients that commit
     /// transactions over them.
     #[must_use]
@@ -345,6 +355,7 @@ fn draw_transaction_kinds(random: &mut Random) -> TransactionKinds {
         deletions: *random.pick(&[0, 0, 0, 0, 1, 2]),
         rights: random.one_in(2),
         backups: random.one_in(2),
+        messages: false,
     }
 }
 

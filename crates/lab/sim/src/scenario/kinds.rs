@@ -60,6 +60,12 @@ pub enum SetupFault {
     FinishBeforeMarkers,
     /// An abort publishes the offsets of its transaction.
     PublishOffsetsOnAbort,
+    /// Commits append without locking their partition, so their messages can overtake each other.
+    AppendWithoutLock,
+    /// Feeds append without comparing their position.
+    FollowUnchecked,
+    /// A feed whose next change is compacted continues behind it.
+    SkipCompacted,
     /// Reads return a wrong revision. Every run must detect this; if one does not, the checks are
     /// broken.
     Canary,
@@ -106,6 +112,8 @@ pub struct TransactionKinds {
     pub rights: bool,
     /// An operator takes backups.
     pub backups: bool,
+    /// Commits also append messages, and change feeds follow the default key space.
+    pub messages: bool,
 }
 
 /// What an operator does during the fault phase.

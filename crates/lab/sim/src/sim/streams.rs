@@ -3,6 +3,8 @@
 mod compacted;
 mod consumers;
 mod coordinators;
+mod feeds;
+mod orders;
 mod partitions;
 mod transactional;
 
@@ -46,6 +48,8 @@ pub(crate) struct Streams {
     /// The round of compaction on each store.
     rounds: BTreeMap<StoreIndex, Round>,
     keyed_log: Option<KeyedLog>,
+    /// The last one runs.
+    feeds: Vec<feeds::SimulatedFeed>,
 }
 
 impl Streams {
@@ -63,6 +67,7 @@ impl Streams {
             transactional: (0..scenario.transactional_producers).map(Transactional::new).collect(),
             rounds: BTreeMap::new(),
             keyed_log: None,
+            feeds: Vec::new(),
         }
     }
 
@@ -93,6 +98,8 @@ pub enum StreamEvent {
     Transactional(usize, u64),
     /// A store writes markers, aborts transactions, or compacts.
     Finish,
+    /// A store takes a step of the change feed.
+    Follow,
     /// A store proposes a command that it has decided on a while ago.
     Propose(StoreIndex, Waiter, Box<Command>),
     /// A store goes on after a proposal or a linearization. The number is its incarnation.
@@ -110,6 +117,7 @@ impl StreamEvent {
             Self::Producer(_)
             | Self::Transactional(..)
             | Self::Finish
+            | Self::Follow
             | Self::Maintain
             | Self::Consumer(..)
             | Self::Response(..) => None,
@@ -149,6 +157,9 @@ pub enum Waiter {
 
 impl Sim {
     pub(super) fn begin_streams(&mut self) {
+        if self.scenario.transaction_kinds.messages {
+            self.stream_event_within(300_000, StreamEvent::Follow);
+        }
         if !self.scenario.has_streams() {
             return;
         }
@@ -171,6 +182,7 @@ impl Sim {
 
     pub(super) fn stream_event(&mut self, event: StreamEvent) -> Checked {
         match event {
+            StreamEvent::Follow => self.follow_feed(),
             _ if !self.streams.is_active => Ok(()),
             StreamEvent::Producer(producer) => self.producer_acts(producer),
             StreamEvent::Maintain => self.maintain_partitions(),

@@ -167,7 +167,7 @@ impl Sim {
         &mut self,
         client: Option<usize>,
         place: StoreIndex,
-        plan: Plan,
+        mut plan: Plan,
         seen: &Seen,
     ) -> Checked {
         if plan.writes.is_empty() {
@@ -175,6 +175,7 @@ impl Sim {
             return Ok(());
         }
         let (kind, index) = (plan.kind, self.transaction_history.commits.len());
+        self.add_messages(&mut plan, index);
         let spec = spec_of(plan, seen, index);
         let read_at = seen.iter().map(|(group, (index, _))| (*group, *index)).collect();
         self.send_commit(client, place, spec, read_at)?;

@@ -18,6 +18,7 @@ mod injected_membership_faults;
 mod injected_transaction_faults;
 mod locks;
 mod log_reads;
+mod orders;
 mod recovery;
 mod regressions;
 mod seeds;

@@ -20,6 +20,7 @@ fn survives(
     at: FaultAtStep,
 ) -> bool {
     let (mut sim, place) = at_rest(protocol, Duration::from_millis(1_000));
+    sim.scenario.transaction_kinds.messages = true;
     sim.fault_at_step = Some(at);
     let committed = sim.commit_blindly(place, &key_spaces(groups.clone()), kind, "k");
     let has_happened = sim.fault_at_step.is_none();

@@ -32,6 +32,91 @@ pub struct Topic {
     pub partitions: ::prost::alloc::vec::Vec<Partition>,
     #[prost(message, repeated, tag = "7")]
     pub settings: ::prost::alloc::vec::Vec<Setting>,
+    /// Absent unless the topic follows a source.
+    #[prost(message, optional, tag = "8")]
+    pub feed: ::core::option::Option<Feed>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Feed {
+    /// As in `CreateFeedRequest`.
+    #[prost(string, tag = "1")]
+    pub source: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub key_space: ::prost::alloc::string::String,
+    /// The user by whose rights it runs; empty if there is none.
+    #[prost(string, tag = "3")]
+    pub user: ::prost::alloc::string::String,
+    /// Why it has stopped; empty while it runs.
+    #[prost(string, tag = "4")]
+    pub stopped_because: ::prost::alloc::string::String,
+    /// Only from DescribeTopic: the topic has all changes up to this revision of the source. Absent during a snapshot, or if it is
+    /// not known.
+    #[prost(int64, optional, tag = "5")]
+    pub revision: ::core::option::Option<i64>,
+    #[prost(uint64, tag = "6")]
+    pub keep_history_seconds: u64,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct CreateFeedRequest {
+    /// As in `CreateTopicRequest`.
+    #[prost(string, tag = "1")]
+    pub topic: ::prost::alloc::string::String,
+    #[prost(uint32, tag = "2")]
+    pub partitions: u32,
+    #[prost(message, repeated, tag = "3")]
+    pub settings: ::prost::alloc::vec::Vec<Setting>,
+    /// A prefix of keys. In the default key space, `zk:/PATH` is a znode with its descendants, and `s3://BUCKET/PREFIX` are objects.
+    #[prost(string, tag = "4")]
+    pub source: ::prost::alloc::string::String,
+    /// A team's key space; empty for the default one.
+    #[prost(string, tag = "5")]
+    pub key_space: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "6")]
+    pub start: ::core::option::Option<FeedStart>,
+    /// For how long a feed that cannot write may hold back the compaction of its source; 0 for a day.
+    #[prost(uint64, tag = "7")]
+    pub keep_history_seconds: u64,
+}
+/// By default, a new feed begins with the next change, and a stopped one where it has stopped.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FeedStart {
+    /// Begin with a message for each key or object that exists.
+    #[prost(bool, tag = "1")]
+    pub snapshot: bool,
+    /// Begin with the changes of this revision of the source.
+    #[prost(int64, tag = "2")]
+    pub revision: i64,
+    /// Who the caller is in a team's key space that has users.
+    #[prost(string, tag = "3")]
+    pub key_space_user: ::prost::alloc::string::String,
+    #[prost(string, tag = "4")]
+    pub key_space_password: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct StopFeedRequest {
+    #[prost(string, tag = "1")]
+    pub topic: ::prost::alloc::string::String,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct StopFeedResponse {
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<
+        super::super::super::etcdserverpb::ResponseHeader,
+    >,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ResumeFeedRequest {
+    #[prost(string, tag = "1")]
+    pub topic: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "2")]
+    pub start: ::core::option::Option<FeedStart>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ResumeFeedResponse {
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<
+        super::super::super::etcdserverpb::ResponseHeader,
+    >,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Setting {
@@ -492,6 +577,81 @@ pub mod streams_client {
                 .insert(GrpcMethod::new("synod.streams.v1.Streams", "DeleteTopic"));
             self.inner.unary(req, path, codec).await
         }
+        /// Creates a topic that follows a source. Needs the rights to manage the topic and to read the source, and cluster version 4.
+        pub async fn create_feed(
+            &mut self,
+            request: impl tonic::IntoRequest<super::CreateFeedRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::CreateTopicResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/synod.streams.v1.Streams/CreateFeed",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("synod.streams.v1.Streams", "CreateFeed"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Stops the feed of a topic, so that its source keeps no history for it. Needs the right to manage the topic.
+        pub async fn stop_feed(
+            &mut self,
+            request: impl tonic::IntoRequest<super::StopFeedRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::StopFeedResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/synod.streams.v1.Streams/StopFeed",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("synod.streams.v1.Streams", "StopFeed"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Lets a feed continue, with the rights of the caller from now on. Needs the same rights as its creation.
+        pub async fn resume_feed(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ResumeFeedRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ResumeFeedResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/synod.streams.v1.Streams/ResumeFeed",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("synod.streams.v1.Streams", "ResumeFeed"));
+            self.inner.unary(req, path, codec).await
+        }
         /// A page of the consumer groups, by name.
         pub async fn list_consumer_groups(
             &mut self,
@@ -647,6 +807,30 @@ pub mod streams_server {
             request: tonic::Request<super::DeleteTopicRequest>,
         ) -> std::result::Result<
             tonic::Response<super::DeleteTopicResponse>,
+            tonic::Status,
+        >;
+        /// Creates a topic that follows a source. Needs the rights to manage the topic and to read the source, and cluster version 4.
+        async fn create_feed(
+            &self,
+            request: tonic::Request<super::CreateFeedRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::CreateTopicResponse>,
+            tonic::Status,
+        >;
+        /// Stops the feed of a topic, so that its source keeps no history for it. Needs the right to manage the topic.
+        async fn stop_feed(
+            &self,
+            request: tonic::Request<super::StopFeedRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::StopFeedResponse>,
+            tonic::Status,
+        >;
+        /// Lets a feed continue, with the rights of the caller from now on. Needs the same rights as its creation.
+        async fn resume_feed(
+            &self,
+            request: tonic::Request<super::ResumeFeedRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ResumeFeedResponse>,
             tonic::Status,
         >;
         /// A page of the consumer groups, by name.
@@ -968,6 +1152,139 @@ pub mod streams_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = DeleteTopicSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/synod.streams.v1.Streams/CreateFeed" => {
+                    #[allow(non_camel_case_types)]
+                    struct CreateFeedSvc<T: Streams>(pub Arc<T>);
+                    impl<
+                        T: Streams,
+                    > tonic::server::UnaryService<super::CreateFeedRequest>
+                    for CreateFeedSvc<T> {
+                        type Response = super::CreateTopicResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::CreateFeedRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Streams>::create_feed(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = CreateFeedSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/synod.streams.v1.Streams/StopFeed" => {
+                    #[allow(non_camel_case_types)]
+                    struct StopFeedSvc<T: Streams>(pub Arc<T>);
+                    impl<T: Streams> tonic::server::UnaryService<super::StopFeedRequest>
+                    for StopFeedSvc<T> {
+                        type Response = super::StopFeedResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::StopFeedRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Streams>::stop_feed(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = StopFeedSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/synod.streams.v1.Streams/ResumeFeed" => {
+                    #[allow(non_camel_case_types)]
+                    struct ResumeFeedSvc<T: Streams>(pub Arc<T>);
+                    impl<
+                        T: Streams,
+                    > tonic::server::UnaryService<super::ResumeFeedRequest>
+                    for ResumeFeedSvc<T> {
+                        type Response = super::ResumeFeedResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ResumeFeedRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Streams>::resume_feed(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ResumeFeedSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

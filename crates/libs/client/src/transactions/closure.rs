@@ -1,7 +1,7 @@
 //! Optimistic transactions: a closure reads and writes, and runs again if what it has read has changed.
 
-use super::{Commit, File, Key, Outcome, Protocol, Transactions};
-use crate::{Compare, Error, KeyValue};
+use super::{Advance, Commit, File, Key, Message, Outcome, Protocol, Transactions};
+use crate::{Compare, Error, KeyValue, Refusal};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, RandomState};
@@ -34,7 +34,7 @@ struct State {
     /// The place of each key's last write among all writes, and its value; `None` deletes.
     written: BTreeMap<Key, (usize, Option<Bytes>)>,
     writes: usize,
-    /// Files, id and protocol.
+    /// Files, messages, offsets, id and protocol.
     commit: Commit,
 }
 
@@ -62,7 +62,7 @@ impl Transactions {
             let result = body(transaction.clone()).await;
             let state = std::mem::take(&mut *transaction.state());
             let is_valid = if result.is_ok() && state.has_effect() {
-                self.commit(state.into_commit()).await?.outcome == Outcome::Committed
+                self.commit_run(state).await?
             } else {
                 self.is_consistent(state).await?
             };
@@ -72,6 +72,23 @@ impl Transactions {
         }
         let text = format!("other commits changed the transaction's keys {ATTEMPTS_MAX} times");
         Err(Error::Unavailable(text).into())
+    }
+
+    /// Returns `false` after a conflict. Another run cannot help against an offset that has moved.
+    async fn commit_run(&self, state: State) -> Result<bool, Error> {
+        let keys = state.read.len();
+        let answer = self.commit(state.into_commit()).await?;
+        if answer.failed_condition.is_some_and(|at| at >= keys) {
+            let message =
+                "the consumer group is not at the expected offset: continue at its committed one"
+                    .into();
+            return Err(Error::Refused(Refusal {
+                code: tonic::Code::Aborted,
+                message,
+                compacted_at: None,
+            }));
+        }
+        Ok(answer.outcome == Outcome::Committed)
     }
 
     /// Whether there was a moment at which all keys were as they were read.
@@ -137,6 +154,16 @@ impl Transaction {
     /// See [`Commit::delete_file`].
     pub fn delete_file(&self, file: impl Into<File>) {
         self.amend(|commit| commit.delete_file(file));
+    }
+
+    /// See [`Commit::produce`].
+    pub fn produce(&self, message: Message) {
+        self.amend(|commit| commit.produce(message));
+    }
+
+    /// See [`Commit::advance`]. If the group has another offset, the transaction ends with [`Error::Refused`] and the code `Aborted`.
+    pub fn advance(&self, advance: Advance) {
+        self.amend(|commit| commit.advance(advance));
     }
 
     /// Gives the commit of this run an [id](Commit::id), so that it is retried until its outcome is known. A conflict

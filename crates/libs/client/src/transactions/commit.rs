@@ -1,6 +1,6 @@
 //! The parts of a commit, and its result.
 
-use super::{Protocol, pb};
+use super::{Advance, Message, Protocol, pb};
 use crate::Compare;
 use bytes::Bytes;
 use pb::operation::Kind;
@@ -110,6 +110,18 @@ impl Commit {
         self.then(Kind::DeleteFile(pb::DeleteFile { file: Some(file.into().0) }))
     }
 
+    /// Appends a message. The messages of a commit keep their order in each partition.
+    #[must_use]
+    pub fn produce(self, message: Message) -> Self {
+        self.then(Kind::Produce(message.0))
+    }
+
+    /// Advances a consumer group. Its previous offset counts as a condition, behind all those on keys.
+    #[must_use]
+    pub fn advance(self, advance: Advance) -> Self {
+        self.then(Kind::Advance(advance.0))
+    }
+
     fn then(mut self, kind: Kind) -> Self {
         self.0.operations.push(pb::Operation { kind: Some(kind) });
         self
@@ -147,7 +159,7 @@ impl Commit {
         let written = self.0.operations.iter().filter_map(|it| match it.kind.as_ref()? {
             Kind::Put(put) => Some(&put.key_space),
             Kind::Delete(delete) => Some(&delete.key_space),
-            Kind::RenameFile(_) | Kind::DeleteFile(_) => None,
+            Kind::RenameFile(_) | Kind::DeleteFile(_) | Kind::Produce(_) | Kind::Advance(_) => None,
         });
         let compared = self.0.conditions.iter().map(|condition| &condition.key_space);
         written.chain(compared).map(String::as_str).collect()

@@ -122,3 +122,6 @@ pub(crate) const POSITIONS_READ_MAX: usize = STREAM_SERIES_MAX / 2;
 
 /// The number of buckets in the metrics: those with a quota, and then the largest. Each has five series on every member.
 pub(crate) const BUCKETS_IN_METRICS_MAX: usize = 500;
+
+/// The messages of one commit: twice what a poll of Java's consumer returns. Each may lock a partition.
+pub(crate) const COMMIT_MESSAGES_MAX: usize = 1000;

@@ -53,7 +53,11 @@ fn add_services(
             streams::add_calls(sagas::add_calls(routes, base, None), base, None)
         }
     };
-    let transactions = Transactions { base: base.clone(), files: files.clone() };
+    let transactions = Transactions {
+        base: base.clone(),
+        files: files.clone(),
+        streams: extensions.get().cloned(),
+    };
     let transaction_bytes_max = base.limits.message_bytes_max() * TRANSACTION_PARTS_OF_FULL_SIZE;
     routes
         .add_service(

@@ -1,4 +1,4 @@
-//! Synod's own Streams service: shows topics, consumer groups and transactions, creates and deletes topics, and aborts transactions.
+//! Synod's own Streams service: shows topics, consumer groups and transactions, creates and deletes topics and feeds, and aborts transactions.
 
 mod extents;
 mod metrics;
@@ -12,14 +12,17 @@ pub(crate) use running::add_calls;
 
 use crate::files::not_here;
 use crate::limits::STREAMS_PAGE_MAX;
+use std::time::Duration;
 use synod_access::{Failure, Refused};
 use synod_api::etcdserverpb::ResponseHeader;
 use synod_api::synod::streams::v1 as pb;
 use synod_auth::{Denied, GroupUse, Need, TopicUse};
 use synod_etcd_server::errors::failure;
 use synod_etcd_server::extension::{Call, ServiceBase, header};
+use synod_feed_server::{NewFeed, WantedStart};
 use synod_frontend::grpc::status;
 use synod_kafka_rules::Error;
+use synod_kafka_rules::feed::Feed;
 use synod_kafka_rules::settings::Settings;
 use synod_kafka_wire::ErrorCode;
 use tonic::{Code, Request, Response, Status};
@@ -34,6 +37,10 @@ impl Streams {
         call.access.confirm_rights().await.map_err(failure)?;
         call.access.require_all(&[need]).await.map_err(failure)?;
         self.1.as_ref().ok_or_else(not_here)
+    }
+
+    async fn manager_of(&self, call: &Call, topic: &str) -> Result<&StreamsMonitor, Status> {
+        self.monitor_for(call, Need::topic(topic, TopicUse::Manage)).await
     }
 }
 
@@ -84,20 +91,67 @@ impl pb::streams_server::Streams for Streams {
         &self,
         request: Request<pb::CreateTopicRequest>,
     ) -> Result<Response<pb::CreateTopicResponse>, Status> {
-        let (call, pb::CreateTopicRequest { topic, partitions, settings }) =
-            self.0.admit(request)?;
-        let streams =
-            self.monitor_for(&call, Need::topic(&topic, TopicUse::Manage)).await?.streams();
-        let settings = Settings::parse(settings.iter().map(|it| (&*it.name, &*it.value)));
-        let partitions = match partitions {
-            0 => streams.options().num_partitions,
-            count => count.try_into().unwrap_or(i32::MAX),
-        };
-        streams
-            .create_topic(&call.access, &topic, partitions, settings)
+        let (call, request) = self.0.admit(request)?;
+        let monitor = self.manager_of(&call, &request.topic).await?;
+        create(&call, monitor, request, None).await
+    }
+
+    async fn create_feed(
+        &self,
+        request: Request<pb::CreateFeedRequest>,
+    ) -> Result<Response<pb::CreateTopicResponse>, Status> {
+        let (call, request) = self.0.admit(request)?;
+        let pb::CreateFeedRequest {
+            topic,
+            partitions,
+            settings,
+            source,
+            key_space,
+            start,
+            keep_history_seconds,
+        } = request;
+        let monitor = self.manager_of(&call, &topic).await?;
+        let keep_history =
+            (keep_history_seconds > 0).then(|| Duration::from_secs(keep_history_seconds));
+        let feed = monitor
+            .feeds
+            .define(&call.access, NewFeed { key_space, source, keep_history }, &wanted(start))
+            .await;
+        create(
+            &call,
+            monitor,
+            pb::CreateTopicRequest { topic, partitions, settings },
+            Some(feed.map_err(status_of)?),
+        )
+        .await
+    }
+
+    async fn stop_feed(
+        &self,
+        request: Request<pb::StopFeedRequest>,
+    ) -> Result<Response<pb::StopFeedResponse>, Status> {
+        let (call, pb::StopFeedRequest { topic }) = self.0.admit(request)?;
+        self.manager_of(&call, &topic)
+            .await?
+            .feeds
+            .stop(&call.access, &topic)
             .await
             .map_err(status_of)?;
-        Ok(Response::new(pb::CreateTopicResponse { header: header_of(&call) }))
+        Ok(Response::new(pb::StopFeedResponse { header: header_of(&call) }))
+    }
+
+    async fn resume_feed(
+        &self,
+        request: Request<pb::ResumeFeedRequest>,
+    ) -> Result<Response<pb::ResumeFeedResponse>, Status> {
+        let (call, pb::ResumeFeedRequest { topic, start }) = self.0.admit(request)?;
+        self.manager_of(&call, &topic)
+            .await?
+            .feeds
+            .resume(&call.access, &topic, &wanted(start))
+            .await
+            .map_err(status_of)?;
+        Ok(Response::new(pb::ResumeFeedResponse { header: header_of(&call) }))
     }
 
     async fn delete_topic(
@@ -105,8 +159,7 @@ impl pb::streams_server::Streams for Streams {
         request: Request<pb::DeleteTopicRequest>,
     ) -> Result<Response<pb::DeleteTopicResponse>, Status> {
         let (call, pb::DeleteTopicRequest { topic }) = self.0.admit(request)?;
-        let streams =
-            self.monitor_for(&call, Need::topic(&topic, TopicUse::Manage)).await?.streams();
+        let streams = self.manager_of(&call, &topic).await?.streams();
         // A cluster without topics must not get the groups of streams for this.
         let exists = streams.current_topics().await.map_err(failure)?.by_name(&topic).is_some();
         let deleted = exists
@@ -189,17 +242,52 @@ impl pb::streams_server::Streams for Streams {
     }
 }
 
+async fn create(
+    call: &Call,
+    monitor: &StreamsMonitor,
+    pb::CreateTopicRequest { topic, partitions, settings }: pb::CreateTopicRequest,
+    feed: Option<Feed>,
+) -> Result<Response<pb::CreateTopicResponse>, Status> {
+    let settings = Settings::parse(settings.iter().map(|it| (&*it.name, &*it.value)));
+    let partitions = match partitions {
+        0 => monitor.streams().options().num_partitions,
+        count => count.try_into().unwrap_or(i32::MAX),
+    };
+    monitor
+        .streams()
+        .create_topic(&call.access, &topic, partitions, settings, feed)
+        .await
+        .map_err(status_of)?;
+    Ok(Response::new(pb::CreateTopicResponse { header: header_of(call) }))
+}
+
+fn wanted(start: Option<pb::FeedStart>) -> WantedStart {
+    let pb::FeedStart { snapshot, revision, key_space_user: name, key_space_password: password } =
+        start.unwrap_or_default();
+    let revision = (revision != 0).then_some(synod_mvcc::Revision(revision));
+    WantedStart {
+        has_snapshot: snapshot,
+        revision,
+        login: (!name.is_empty()).then_some((name, password)),
+    }
+}
+
 fn header_of(call: &Call) -> Option<ResponseHeader> {
     Some(header::without_revision(call))
 }
 
-fn status_of(Error { code, text }: Error) -> Status {
+pub(crate) fn status_of(Error { code, text }: Error) -> Status {
     let (code, is_refused) = match code {
         ErrorCode::TOPIC_AUTHORIZATION_FAILED => {
             return failure(Failure::Refused(Refused::Denied(Denied::NotPermitted)));
         }
         ErrorCode::TOPIC_ALREADY_EXISTS => (Code::AlreadyExists, true),
-        ErrorCode::INVALID_TOPIC_EXCEPTION
+        ErrorCode::CLUSTER_AUTHORIZATION_FAILED => (Code::PermissionDenied, true),
+        ErrorCode::UNKNOWN_TOPIC_OR_PARTITION => (Code::NotFound, true),
+        ErrorCode::POLICY_VIOLATION => (Code::ResourceExhausted, true),
+        ErrorCode::MESSAGE_TOO_LARGE
+        | ErrorCode::INVALID_RECORD
+        | ErrorCode::INVALID_TOPIC_EXCEPTION
         | ErrorCode::INVALID_CONFIG
         | ErrorCode::INVALID_REQUEST
         | ErrorCode::INVALID_PARTITIONS => (Code::InvalidArgument, true),

@@ -1,4 +1,4 @@
-//! Synod's own Transactions service: commits and reads over several key spaces, znodes and files.
+//! Synod's own Transactions service: commits and reads over several key spaces, znodes, files and topics.
 //!
 //! `plan.rs` checks a request and splits it by key space, `commit.rs` and `read.rs` carry it out, and `errors.rs` names what
 //! was refused. [`synod_access::Access`] checks the rights.
@@ -7,6 +7,7 @@ mod commit;
 mod errors;
 mod plan;
 mod read;
+mod streams;
 
 use crate::files::errors::invalid;
 use crate::limits::ZNODE_DIGESTS_MAX;
@@ -24,6 +25,7 @@ pub(crate) struct Transactions {
     pub(crate) base: ServiceBase,
     /// `None` on the port of a team.
     pub(crate) files: Option<synod_files_server::Files>,
+    pub(crate) streams: Option<synod_kafka_server::Streams>,
 }
 
 /// A request, and who has sent it.
@@ -85,7 +87,7 @@ impl pb::transactions_server::Transactions for Transactions {
             without_default_leader(&mut request);
         }
         let (client, request) = self.admit(request)?;
-        client.commit(self.files.as_ref(), request).await.map(Response::new)
+        client.commit(self, request).await.map(Response::new)
     }
 
     async fn read(

@@ -72,7 +72,7 @@ impl TopicReader {
 
     async fn confirmed(&self, group: u64) -> Result<Reader, Error> {
         let node = self.node.in_group(GroupId(group));
-        node.linearize().await?;
+        node.linearize_commits().await?;
         Ok(node.reader_now()?)
     }
 

@@ -33,6 +33,7 @@ mod definitions;
 mod encryption;
 mod entry;
 mod error;
+mod events;
 mod ids;
 mod keys;
 mod leased;
@@ -70,6 +71,7 @@ pub use encryption::{
 };
 pub use entry::{Decision, Entry, Now};
 pub use error::{Error, Refusal};
+pub use events::ObjectEvent;
 pub use ids::{Blob, ChunkId, PieceId, Stamp, WriterId};
 pub use keys::{all_pieces, piece_in};
 pub use leased::Leased;

@@ -18,7 +18,6 @@ mod connection;
 mod consumer;
 mod error;
 mod offsets;
-mod partitioner;
 mod producer;
 mod sasl;
 
@@ -29,6 +28,6 @@ pub use client::{Client, IfMissing, Options};
 pub use consumer::{Consumer, Fetched};
 pub use error::Error;
 pub use offsets::{Edge, Offsets};
-pub use partitioner::partition_of;
 pub use producer::{Producer, Receipt};
 pub use sasl::{Login, Mechanism};
+pub use synod_kafka_wire::partition_of;

@@ -13,9 +13,11 @@
 
 pub mod batches;
 pub mod brokers;
+pub mod commits;
 pub mod compaction;
 pub mod deletions;
 mod error;
+pub mod feed;
 pub mod groups;
 pub mod limits;
 pub mod producers;

@@ -30,3 +30,6 @@ pub const PENDING_OFFSETS_BYTES_MAX: usize = 1 << 20;
 
 /// A transactional id is removed this long after its last transaction, as in Kafka.
 pub const TRANSACTIONAL_ID_IDLE_MS: i64 = 7 * 24 * 3_600_000;
+
+/// The feeds of a cluster. Each examines every change of its source, once for each data group of its topic.
+pub const FEEDS_MAX: usize = 256;

@@ -24,7 +24,7 @@ pub static STREAMS: Service = Service {
         fit,
         pauses: Some(transactions::PAUSES),
     }),
-    pinning: Pinning::AfterPause,
+    pinning: Pinning::InPause,
     restore_advice: Some(
         "consumer groups continue at their offsets in the backup. Restart producers and consumers that still run",
     ),

@@ -1,4 +1,6 @@
 //! Reads and changes the keys of the service group.
+//!
+//! Reads ignore the intents of commits. A change that was decided from them compares what it has read, and intents block compares.
 
 use bytes::Bytes;
 use synod_codec::{DecodeError, Reader as Fields};
@@ -11,11 +13,11 @@ use synod_mvcc::{
 pub(crate) const RECORD_VERSION: u8 = 1;
 
 pub(crate) fn get(state: &Reader, key: Bytes) -> Result<Option<KeyValue>, ReadError> {
-    Ok(state.range(&Range::of(KeyRange::single(key)))?.keys.pop())
+    Ok(state.range_stale(&Range::of(KeyRange::single(key)))?.keys.pop())
 }
 
 pub(crate) fn list(state: &Reader, prefix: &'static str) -> Result<Vec<KeyValue>, ReadError> {
-    Ok(state.range(&Range::of(KeyRange::prefix(prefix)))?.keys)
+    Ok(state.range_stale(&Range::of(KeyRange::prefix(prefix)))?.keys)
 }
 
 /// The first `limit` keys of a range; all if it is 0.
@@ -24,7 +26,9 @@ pub(crate) fn page(
     range: KeyRange,
     limit: u64,
 ) -> Result<Vec<KeyValue>, ReadError> {
-    Ok(state.page(&Range { limit, ..Range::of(range) }, usize::MAX)?.keys)
+    Ok(state
+        .page(&Range { limit, revision: Some(state.revision()), ..Range::of(range) }, usize::MAX)?
+        .keys)
 }
 
 /// The first key that follows `key`.

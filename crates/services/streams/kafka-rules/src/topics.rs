@@ -2,7 +2,8 @@
 
 use crate::Error;
 use crate::deletions::Deletion;
-use crate::limits::{PARTITIONS_MAX, TOPIC_NAME_BYTES_MAX};
+use crate::feed::Feed;
+use crate::limits::{FEEDS_MAX, PARTITIONS_MAX, TOPIC_NAME_BYTES_MAX};
 use crate::service_keys::{RECORD_VERSION, counted, decode, delete, get, list, put, version};
 use crate::settings::Settings;
 use bytes::Bytes;
@@ -38,6 +39,8 @@ pub struct Topic {
     pub settings: Settings,
     /// When it was created, in milliseconds since 1970; `None` if that was before cluster version 4.
     pub created_ms: Option<i64>,
+    /// What writes its messages, if clients do not. Needs `created_ms`.
+    pub feed: Option<Feed>,
 }
 
 impl Topic {
@@ -48,6 +51,39 @@ impl Topic {
         Some((PartitionId { topic: self.id, index }, *self.partitions.get(index as usize)?))
     }
 
+    /// Refuses the messages of clients for a topic that takes none.
+    ///
+    /// # Errors
+    /// It is internal, or a feed.
+    pub fn check_producible(&self) -> Result<(), Error> {
+        if self.feed.is_some() {
+            let text = format!(
+                "the topic '{}' is a change feed, which takes no other messages: write to its source",
+                self.name
+            );
+            return Err(Error::new(ErrorCode::INVALID_TOPIC_EXCEPTION, text));
+        }
+        check_writable(&self.name)
+    }
+
+    /// Like [`Topic::partition`].
+    ///
+    /// # Errors
+    /// There is no such partition.
+    pub fn existing_partition(&self, index: i64) -> Result<(PartitionId, GroupId), Error> {
+        index.try_into().ok().and_then(|index| self.partition(index)).ok_or_else(|| {
+            let text = format!("the topic '{}' has no partition {index}", self.name);
+            Error::new(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, text)
+        })
+    }
+
+    /// The partition that Java's producer chooses for a key, and its group.
+    #[must_use]
+    pub fn partition_of(&self, key: &[u8]) -> (PartitionId, GroupId) {
+        let count = self.partitions.len().try_into().expect("the partitions are limited");
+        self.partition(synod_kafka_wire::partition_of(key, count)).expect("it is below the count")
+    }
+
     fn encode(&self) -> Bytes {
         let mut out = Writer::new();
         out.u8(RECORD_VERSION).raw(&self.id.0).varint(self.partitions.len() as u64);
@@ -56,6 +92,7 @@ impl Topic {
         self.settings.0.iter().for_each(|(name, value)| _ = out.string(name).string(value));
         if let Some(created_ms) = self.created_ms {
             out.signed(created_ms);
+            self.feed.iter().for_each(|feed| feed.write(&mut out));
         }
         out.into_bytes()
     }
@@ -73,6 +110,7 @@ impl Topic {
             partitions: Vec::new(),
             settings: Settings::default(),
             created_ms: None,
+            feed: None,
         };
         for _ in 0..input.count("partitions")? {
             topic.partitions.push(GroupId(input.varint()?));
@@ -81,6 +119,7 @@ impl Topic {
             topic.settings.0.insert(input.string()?, input.string()?);
         }
         topic.created_ms = (input.remaining() > 0).then(|| input.signed()).transpose()?;
+        topic.feed = (input.remaining() > 0).then(|| Feed::read(input)).transpose()?;
         Ok(topic)
     }
 }
@@ -164,6 +203,26 @@ impl Topics {
         self.by_name(name).ok_or_else(|| unknown_topic(name))
     }
 
+    /// The topics that are feeds.
+    pub fn feeds(&self) -> impl Iterator<Item = (&Arc<Topic>, &Feed)> {
+        self.iter().filter_map(|topic| Some((topic, topic.feed.as_ref()?)))
+    }
+
+    /// Refuses another feed if there are too many.
+    ///
+    /// # Errors
+    /// The text has the limit.
+    pub fn check_feed_count(&self) -> Result<(), Error> {
+        let text = format!(
+            "a cluster has at most {FEEDS_MAX} feeds: let one feed follow a shorter prefix"
+        );
+        if self.feeds().count() < FEEDS_MAX {
+            Ok(())
+        } else {
+            Err(Error::new(ErrorCode::INVALID_REQUEST, text))
+        }
+    }
+
     /// Refuses a name that no new topic can have.
     ///
     /// # Errors
@@ -214,6 +273,7 @@ impl Topics {
                 partitions: Vec::new(),
                 settings,
                 created_ms: None,
+                feed: None,
             },
             partitions,
             groups,
@@ -228,6 +288,11 @@ impl Topics {
     pub fn grow(&self, topic: &Topic, count: i32, groups: &[GroupId]) -> Result<Topic, Error> {
         let invalid = |text: String| Error::new(ErrorCode::INVALID_PARTITIONS, text);
         let (name, has) = (&topic.name, topic.partitions.len());
+        if topic.feed.is_some() {
+            return Err(invalid(format!(
+                "'{name}' is a change feed, whose keys must stay in their partitions: create another one"
+            )));
+        }
         let added = usize::try_from(count).unwrap_or(0).saturating_sub(has);
         if added == 0 {
             return Err(invalid(format!(

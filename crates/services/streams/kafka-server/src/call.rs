@@ -9,7 +9,7 @@ use synod_consensus::GroupId;
 use synod_kafka_rules::Error;
 use synod_kafka_rules::brokers::Broker;
 use synod_kafka_rules::topics::{Topic, unknown_topic};
-use synod_kafka_wire::{ErrorCode, RequestHeader};
+use synod_kafka_wire::RequestHeader;
 use synod_memory::Pool;
 use synod_partitions::PartitionId;
 
@@ -78,10 +78,7 @@ impl Call {
         index: i32,
     ) -> Result<(PartitionId, GroupId), Error> {
         let topic = topic.as_ref().map_err(Error::clone)?;
-        let (id, group) = topic.partition(index).ok_or_else(|| {
-            let text = format!("the topic '{}' has no partition {index}", topic.name);
-            Error::new(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, text)
-        })?;
+        let (id, group) = topic.existing_partition(index.into())?;
         if self.streams.serves(group) { Ok((id, group)) } else { Err(not_leader()) }
     }
 }

@@ -12,7 +12,10 @@ impl Streams {
     }
 
     /// Refuses a setting that members of an older release would not follow.
-    pub(crate) fn require_version_4(&self, setting: &str) -> Result<(), Error> {
+    ///
+    /// # Errors
+    /// The cluster has an older version.
+    pub fn require_version_4(&self, setting: &str) -> Result<(), Error> {
         if self.has_version_4() {
             return Ok(());
         }

@@ -18,8 +18,9 @@ pub(crate) fn of_partition(failure: &Failure) -> Error {
     }
 }
 
-/// For a request about topics.
-pub(crate) fn of_topics(failure: &Failure) -> Error {
+/// The error of a request about topics that has met a failure of the cluster.
+#[must_use]
+pub fn of_topics(failure: &Failure) -> Error {
     match failure {
         Failure::Refused(Refused::Denied(_)) => denied(),
         Failure::Refused(Refused::DiskFull) => Error::new(

@@ -41,7 +41,7 @@ async fn require_topic(call: &Call, topic: &str, right: TopicUse) -> Result<(), 
 
 /// The service group with every change that was acknowledged before this call.
 pub(crate) async fn current_state(call: &Call) -> Result<Reader, ErrorCode> {
-    call.access.linearize().await.map_err(|it| code_of(&it))?;
+    call.access.linearize_commits().await.map_err(|it| code_of(&it))?;
     call.access.as_node().reader_now().map_err(|it| code_of(&it))
 }
 

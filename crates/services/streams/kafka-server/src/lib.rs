@@ -17,6 +17,7 @@ mod audit;
 mod blocking;
 mod call;
 mod cluster;
+mod commits;
 mod compaction;
 mod connection;
 mod deletions;
@@ -40,8 +41,10 @@ mod server;
 mod streams;
 mod topic_changes;
 mod transactions;
+mod turns;
 mod wakeups;
 
+pub use errors::of_topics as error_of;
 pub use server::Kafka;
 pub use streams::{Streams, StreamsOptions};
 

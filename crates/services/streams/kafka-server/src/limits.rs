@@ -130,3 +130,7 @@ pub(crate) const TRANSACTIONAL_ID_SWEEP_INTERVAL: Duration = Duration::from_secs
 
 /// The transactional ids that are read at a time.
 pub(crate) const TRANSACTIONAL_IDS_PAGE_MAX: u64 = 256;
+
+/// How long a fetch tries to learn whether a commit has appended to its partitions: an election. Then it returns what they have, so
+/// that consumers do not depend on the default key space.
+pub(crate) const COMMIT_WAIT: Duration = Duration::from_secs(2);

@@ -74,7 +74,8 @@ async fn find(
 ) -> Result<Option<(i64, i64)>, Error> {
     let access = call.access.in_group(group);
     if let Entry::Vacant(state) = states.entry(group) {
-        let confirmed = access.linearize().await.and_then(|()| access.as_node().reader_now());
+        let confirmed =
+            access.linearize_commits().await.and_then(|()| access.as_node().reader_now());
         state.insert(confirmed.ok());
     }
     let state = states[&group].clone().ok_or_else(not_leader)?;

@@ -49,11 +49,16 @@ impl Streams {
         }
     }
 
-    async fn confirm_topics(&self) -> Result<(), Failure> {
+    pub(crate) async fn confirm_topics(&self) -> Result<(), Failure> {
         let began_ms = self.now_ms();
         self.current_topics().await?;
         self.0.topics_confirmed_ms.store(began_ms, Ordering::Relaxed);
         Ok(())
+    }
+
+    pub(crate) fn may_have_missed_marks(&self) -> bool {
+        self.now_ms().abs_diff(self.0.topics_confirmed_ms.load(Ordering::Relaxed))
+            > TOPICS_TRUSTED_MS
     }
 
     /// Refuses a partition whose topic may have been deleted so long ago that its mark is gone.
@@ -62,8 +67,7 @@ impl Streams {
         id: PartitionId,
         group: GroupId,
     ) -> Result<(), Error> {
-        let confirmed_ms = self.0.topics_confirmed_ms.load(Ordering::Relaxed);
-        if self.now_ms().abs_diff(confirmed_ms) > TOPICS_TRUSTED_MS {
+        if self.may_have_missed_marks() {
             // A partition with messages was not dropped, and works without the service group.
             let state = self.0.meta.in_group(group).reader_now().map_err(|_| not_leader())?;
             if state.partition(id)?.end > 0 {

@@ -135,7 +135,7 @@ async fn find(
     };
     match call
         .streams
-        .create(&call.access, (name, right), Ok((num_partitions, Settings::default())), false)
+        .create(&call.access, (name, right), Ok((num_partitions, Settings::default())), None, false)
         .await
     {
         Ok(topic) => {

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use std::sync::Arc;
 use synod_auth::TopicUse;
 use synod_frontend::Outcome;
-use synod_kafka_rules::topics::{Topic, check_writable};
+use synod_kafka_rules::topics::Topic;
 use synod_kafka_rules::transactions::Holder;
 use synod_kafka_rules::{Error, batches};
 use synod_kafka_wire::ErrorCode;
@@ -86,7 +86,7 @@ async fn queue(
     resumes: bool,
     (queues, admission): (&mut AppendQueues, &mut Admission),
 ) -> Begun {
-    topic.iter().try_for_each(|topic| check_writable(&topic.name))?;
+    topic.iter().try_for_each(|topic| topic.check_producible())?;
     let (partition, group) = call.partition(topic, data.index)?;
     let topic = topic.clone()?;
     call.streams.require_existing(partition, group).await?;

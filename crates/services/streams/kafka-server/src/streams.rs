@@ -8,6 +8,7 @@ use crate::limits::{
 };
 use crate::listing::Listing;
 use crate::lock;
+use crate::turns::Turns;
 use crate::wakeups::Wakeups;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex};
@@ -51,6 +52,7 @@ pub(crate) struct Shared {
     pub(crate) changing: tokio::sync::Mutex<()>,
     pub(crate) groups: Mailbox,
     pub(crate) wakeups: Wakeups,
+    pub(crate) turns: Turns,
     pub(crate) growth: Growth,
     pub(crate) producers: crate::producers::Producers,
     pub(crate) refusals: Mutex<crate::refusals::Logged>,
@@ -100,6 +102,7 @@ impl Streams {
             changing: tokio::sync::Mutex::default(),
             groups: Mailbox::default(),
             wakeups: Wakeups::default(),
+            turns: Turns::default(),
             growth: Growth::default(),
             topics_confirmed_ms: 0.into(),
             compacted_bytes: 0.into(),
@@ -193,7 +196,9 @@ impl Streams {
         self.0.meta.in_group(group).leadership().leader.map(StoreId)
     }
 
-    pub(crate) fn leads(&self, group: GroupId) -> bool {
+    /// Whether this node leads a group.
+    #[must_use]
+    pub fn leads(&self, group: GroupId) -> bool {
         self.leader(group) == Some(self.0.store)
     }
 
@@ -281,7 +286,7 @@ impl Streams {
     }
 
     /// Ends at the first change of the service group's local state after this call; never if the group does not run.
-    pub(crate) fn next_service_change(&self) -> impl Future<Output = ()> + use<> {
+    pub fn next_service_change(&self) -> impl Future<Output = ()> + use<> {
         let mut changed = self.service().and_then(|it| it.revision_changed().ok());
         changed.iter_mut().for_each(watch::Receiver::mark_unchanged);
         async move {
@@ -300,16 +305,14 @@ impl Streams {
     }
 
     /// The data groups that this node leads.
-    pub(crate) fn led_groups(&self) -> Vec<GroupId> {
+    #[must_use]
+    pub fn led_groups(&self) -> Vec<GroupId> {
         let groups = self.stream_groups().unwrap_or_default();
         groups.data.iter().copied().filter(|group| self.leads(*group)).collect()
     }
 
     /// Runs a read that may wait for the disk.
-    pub(crate) async fn on_disk<T: Send + 'static>(
-        &self,
-        read: impl FnOnce() -> T + Send + 'static,
-    ) -> T {
+    pub async fn on_disk<T: Send + 'static>(&self, read: impl FnOnce() -> T + Send + 'static) -> T {
         self.0.disk_reads.run(read).await
     }
 }

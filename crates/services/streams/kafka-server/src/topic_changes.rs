@@ -8,8 +8,9 @@ use synod_access::{Access, Failure, FirstState, GroupRoute};
 use synod_auth::{Need, TopicUse};
 use synod_consensus::GroupId;
 use synod_kafka_rules::Error;
+use synod_kafka_rules::feed::Feed;
 use synod_kafka_rules::settings::Settings;
-use synod_kafka_rules::topics::{Topic, Topics, check_name};
+use synod_kafka_rules::topics::{Topic, Topics, check_name, check_writable};
 use synod_kafka_wire::ErrorCode;
 use synod_mvcc::{Command, Reader};
 use synod_partitions::TopicId;
@@ -29,9 +30,16 @@ impl Streams {
         name: &str,
         partitions: i32,
         settings: Result<Settings, Error>,
+        feed: Option<Feed>,
     ) -> Result<Topic, Error> {
-        self.create(user, (name, TopicUse::Manage), settings.map(|it| (partitions, it)), false)
-            .await
+        self.create(
+            user,
+            (name, TopicUse::Manage),
+            settings.map(|it| (partitions, it)),
+            feed,
+            false,
+        )
+        .await
     }
 
     /// `asked` has the partitions and the settings, or what is wrong with them. As in Kafka, that matters only if the name is
@@ -41,6 +49,7 @@ impl Streams {
         user: &Access,
         (name, needed): (&str, TopicUse),
         asked: Result<(i32, Settings), Error>,
+        feed: Option<Feed>,
         only_checks: bool,
     ) -> Result<Topic, Error> {
         check_name(name)?;
@@ -53,6 +62,10 @@ impl Streams {
             let (partitions, settings) = asked.clone()?;
             let mut topic = topics.create((name, id), partitions, settings, groups)?;
             topic.created_ms = self.has_version_4().then(|| self.now_ms());
+            if feed.is_some() {
+                check_writable(name).and(topics.check_feed_count())?;
+                topic.feed.clone_from(&feed);
+            }
             // The state is at least as new as `topics`, and a later deletion makes the command fail.
             if self.is_being_deleted(name).map_err(|failure| of_topics(&failure))? {
                 let text = format!(
@@ -85,6 +98,32 @@ impl Streams {
         let topic = self.change_topic(user, (name, TopicUse::Manage), &delete).await?;
         self.await_deletion(name).await;
         Ok(topic)
+    }
+
+    /// Replaces the feed of a topic, unless that has changed since `before` was read. Returns whether it has the new feed now.
+    ///
+    /// # Errors
+    /// The user may not manage the topic, or the cluster cannot do it now.
+    pub async fn replace_feed(
+        &self,
+        user: &Access,
+        before: &Topic,
+        feed: Feed,
+    ) -> Result<bool, Failure> {
+        let decide = |_: &Reader| {
+            let topics = self.topics()?;
+            Ok(match topics.by_id(before.id) {
+                Some(now) if now.feed.as_ref() == Some(&feed) => Done(true),
+                Some(now) if now.feed == before.feed => Propose(
+                    topics.store(&Topic { feed: Some(feed.clone()), ..Topic::clone(now) }),
+                    true,
+                ),
+                _ => Done(false),
+            })
+        };
+        let user = user.in_group(self.running_service()?.group());
+        user.update(&[Need::topic(&before.name, TopicUse::Manage)], FirstState::Confirmed, decide)
+            .await
     }
 
     /// The data groups for new partitions: those with a majority that can be reached, or else all.

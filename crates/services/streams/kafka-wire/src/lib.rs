@@ -19,6 +19,7 @@ mod calls;
 mod error_code;
 mod field;
 mod frame;
+mod partitioner;
 mod reader;
 pub mod records;
 mod writer;
@@ -33,4 +34,5 @@ pub use frame::{
     BadRequest, MAX_FRAME_BYTES, MAX_REQUEST_ELEMENTS, Problem, RequestHeader, decode_request,
     decode_response, encode_request, encode_response,
 };
+pub use partitioner::partition_of;
 pub use reader::Malformed;

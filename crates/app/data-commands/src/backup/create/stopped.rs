@@ -118,6 +118,12 @@ fn export_group(
     group: GroupId,
 ) -> Result<Option<Export<'static>>, String> {
     let state = member.export(group).map_err(|cause| describe(data, cause))?;
+    if state.as_ref().is_some_and(|(_, state)| state.intents() > 0) {
+        eprintln!(
+            "synod: group {} has open transactions, which a restore aborts: the backup may cut a commit in half",
+            group.0
+        );
+    }
     Ok(state.map(|(_, state)| Export::of_directory(None, &Accounts::default(), state)))
 }
 

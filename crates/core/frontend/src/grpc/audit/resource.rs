@@ -6,7 +6,7 @@ use prost_reflect::{DynamicMessage, Kind, ReflectMessage, Value};
 use std::fmt::Write;
 
 /// The fields that name something. No other field is ever written: it could hold a secret or a value.
-const NAMES: [&str; 36] = [
+const NAMES: [&str; 37] = [
     "ID",
     "id",
     "isLearner",
@@ -33,6 +33,7 @@ const NAMES: [&str; 36] = [
     "bucket",
     "prefix",
     "key_space",
+    "source",
     "gid",
     "undo",
     "allowed",

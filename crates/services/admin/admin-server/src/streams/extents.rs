@@ -83,7 +83,7 @@ impl Hosts {
 
     async fn read(&self, group: GroupId, partitions: Vec<PartitionId>) -> io::Result<Vec<Extent>> {
         let access = self.node.in_group(group);
-        access.linearize().await.map_err(io::Error::other)?;
+        access.linearize_commits().await.map_err(io::Error::other)?;
         let state = access.reader().await.map_err(io::Error::other)?;
         let read = move |id| {
             let it = state.partition(id).map_err(io::Error::other)?;

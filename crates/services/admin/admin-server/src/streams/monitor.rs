@@ -17,6 +17,7 @@ use synod_api::synod::streams::v1 as pb;
 use synod_auth::{Need, TopicUse};
 use synod_catalog::GroupRecord;
 use synod_consensus::{GroupId, StoreId};
+use synod_feed_server::Feeds;
 use synod_frontend::{Frontend, RestrictedMetrics};
 use synod_kafka_rules::brokers::{Address, Brokers};
 use synod_kafka_rules::groups;
@@ -32,6 +33,7 @@ const GROUP_IDLE_AFTER_MS: i64 = 2 * 3_600_000;
 #[derive(Clone)]
 pub struct StreamsMonitor {
     streams: Streams,
+    pub(super) feeds: Arc<Feeds>,
     pub(super) hosts: Hosts,
     series: Arc<Recent<String>>,
 }
@@ -48,7 +50,8 @@ impl StreamsMonitor {
         let hosts = Hosts { node: frontend.as_node().in_group(GroupId::META), peers };
         let series = Arc::new(Recent::shared_for(STREAM_SERIES_SHARED_FOR));
         frontend.extensions.insert(streams.clone());
-        let monitor = Self { streams, hosts, series };
+        let feeds = Feeds::new(&frontend.access_control, streams.clone());
+        let monitor = Self { streams, feeds, hosts, series };
         let measured = monitor.clone();
         frontend
             .extensions
@@ -111,7 +114,7 @@ impl StreamsMonitor {
         topics.iter().map(|topic| summary(topic, &extents)).collect()
     }
 
-    pub(super) async fn details(&self, topic: &Topic) -> pb::Topic {
+    pub(super) async fn details(&self, topic: &Arc<Topic>) -> pb::Topic {
         let mut wanted = Wanted::default();
         wanted.add_topic(topic);
         let extents = self.hosts.extents(wanted).await;
@@ -139,7 +142,12 @@ impl StreamsMonitor {
             is_default,
         });
         let partitions = (0..).zip(partitions_of(topic, &extents)).map(partition).collect();
-        pb::Topic { partitions, settings: settings.collect(), ..summary(topic, &extents) }
+        let mut details =
+            pb::Topic { partitions, settings: settings.collect(), ..summary(topic, &extents) };
+        if let Some(feed) = details.feed.as_mut().filter(|_| details.unavailable_partitions == 0) {
+            feed.revision = self.feeds.revision(topic).await.map(|it| it.0);
+        }
+        details
     }
 
     /// The consumer groups that this node knows, in order.
@@ -178,6 +186,9 @@ impl StreamsMonitor {
         user: &Access,
         names: Vec<String>,
     ) -> Result<(Vec<pb::ConsumerGroup>, usize), Failure> {
+        if let Some(service) = self.streams.service() {
+            service.linearize_commits().await?;
+        }
         let (groups, wanted, read) = self.read_groups(user.clone(), names).await?;
         let extents = self.hosts.extents(wanted).await;
         Ok((groups.into_iter().map(|group| group.describe(&extents)).collect(), read))
@@ -290,6 +301,14 @@ fn summary(topic: &Topic, extents: &Extents) -> pb::Topic {
         messages: known().map(|it| it.end_offset.saturating_sub(it.start_offset)).sum(),
         bytes: known().map(|it| it.bytes).sum(),
         unavailable_partitions: partition_count - count(known()),
+        feed: topic.feed.as_ref().map(|it| pb::Feed {
+            source: it.source.clone(),
+            key_space: it.key_space.clone(),
+            user: it.user.clone(),
+            stopped_because: it.stop().map(|why| why.to_string()).unwrap_or_default(),
+            revision: None,
+            keep_history_seconds: it.keep_history_ms / 1000,
+        }),
         ..pb::Topic::default()
     }
 }

@@ -39,6 +39,11 @@ impl RunningService for StreamsMonitor {
                 help,
                 self.streams().compacted_bytes(),
             );
+            let topics = self.streams().topics().unwrap_or_default();
+            let stopped = topics.feeds().filter(|(_, feed)| feed.stop().is_some()).count();
+            text.single("synod_feeds_stopped", "gauge", "Change feeds that have stopped.", stopped);
+            let help = "For how long the slowest change feed that this member runs has not been up to date.";
+            text.single("synod_feeds_lag_seconds", "gauge", help, self.feeds.lag().as_secs());
         }
     }
 
@@ -48,6 +53,10 @@ impl RunningService for StreamsMonitor {
     }
 
     fn tasks(&self) -> Vec<BoxFuture<'static, ()>> {
-        vec![Box::pin(self.streams().clone().run()), Box::pin(self.hosts.clone().serve_peers())]
+        vec![
+            Box::pin(self.streams().clone().run()),
+            Box::pin(self.feeds.clone().run()),
+            Box::pin(self.hosts.clone().serve_peers()),
+        ]
     }
 }

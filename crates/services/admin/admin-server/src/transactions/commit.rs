@@ -1,8 +1,8 @@
 //! Carries out commits, and says what became of them.
 
-use super::Client;
 use super::errors::{aborted, certain, denied, id_taken, of_file, unknown};
 use super::plan::{Plan, id_of};
+use super::{Client, Transactions};
 use crate::files::errors::not_here;
 use crate::limits::FILE_DECISIONS_MAX;
 use synod_access::Share;
@@ -10,7 +10,6 @@ use synod_api::synod::transactions::v1 as pb;
 use synod_consensus::GroupId;
 use synod_etcd_server::errors::failure;
 use synod_etcd_server::extension::{grant, header};
-use synod_files_server::Files;
 use synod_mvcc::{Author, LeaseId, Part, Refusal, Revision};
 use synod_transaction::{CommitId, Outcome, Reason};
 use tonic::{Code, Status};
@@ -18,11 +17,11 @@ use tonic::{Code, Status};
 impl Client {
     pub(super) async fn commit(
         &self,
-        files: Option<&Files>,
+        service: &Transactions,
         request: pb::CommitRequest,
     ) -> Result<pb::CommitResponse, Status> {
         let plan = Plan::of(&request, &self.call.limits)?;
-        let outcome = match self.carry_out(&plan, files, &request).await {
+        let outcome = match self.carry_out(&plan, service, &request).await {
             Ok(outcome) => outcome,
             // An earlier copy of the request may have committed, and may even be the reason.
             Err(refusal) => {
@@ -64,7 +63,7 @@ impl Client {
     async fn carry_out(
         &self,
         plan: &Plan,
-        files: Option<&Files>,
+        service: &Transactions,
         request: &pb::CommitRequest,
     ) -> Result<Outcome, Status> {
         let time_ms = self.call.access.environment().clock.now_ms().cast_signed();
@@ -82,14 +81,34 @@ impl Client {
         loop {
             shares.truncate(plan.parts.len());
             if !plan.files.is_empty() {
-                let share = files.ok_or_else(not_here)?.share(&self.call.access, &plan.files).await;
+                let share = service
+                    .files
+                    .as_ref()
+                    .ok_or_else(not_here)?
+                    .share(&self.call.access, &plan.files)
+                    .await;
                 shares.push(share.map_err(|(at, error)| of_file(&plan.files[at], error))?);
+            }
+            let of_streams = shares.len();
+            if plan.has_streams() {
+                let streams = service.streams.as_ref().ok_or_else(not_here)?;
+                shares.extend(self.stream_shares(streams, plan, decisions > 0).await?);
             }
             decisions += 1;
             let named = |group| named(plan, &shares, group);
-            match self.call.access.commit(&shares, plan.protocol, id.as_ref(), &author).await {
+            let commit = self.call.access.commit(&shares, plan.protocol, id.as_ref(), &author);
+            let committed = match service.streams.as_ref().filter(|_| !plan.messages.is_empty()) {
+                Some(streams) => streams.in_turn(&shares, commit).await,
+                None => commit.await,
+            };
+            match committed {
                 Ok(Outcome::Aborted(_, Reason::Refused(Refusal::PreconditionFailed)))
                     if decisions < FILE_DECISIONS_MAX => {}
+                Ok(Outcome::Aborted(group, reason))
+                    if shares[of_streams..].iter().any(|it| it.access.group() == group) =>
+                {
+                    return Err(super::streams::aborted(plan, reason));
+                }
                 Ok(Outcome::Aborted(group, reason)) => {
                     let (name, share) = named(group);
                     let part = share.map(|share| share.part.clone()).unwrap_or_default();
@@ -150,7 +169,7 @@ impl Client {
     }
 }
 
-/// The name of a group's key space, which files have not, and its share. The default key space decides even without one.
+/// The name of a group's key space, which services have not, and its share. The default key space decides even without one.
 fn named<'a>(
     plan: &'a Plan,
     shares: &'a [Share],

@@ -15,7 +15,7 @@ use tonic::{Code, Status};
 const SHOWN_CHARS_MAX: usize = 200;
 
 /// A client's text, in quotes and without control characters.
-fn quoted(text: &[u8]) -> String {
+pub(super) fn quoted(text: &[u8]) -> String {
     let text = String::from_utf8_lossy(text);
     let shown: String = text.chars().take(SHOWN_CHARS_MAX).collect();
     format!("{shown:?}{}", if shown.len() < text.len() { "..." } else { "" })
@@ -36,7 +36,7 @@ pub(super) fn file(name: &Name) -> String {
     quoted(format!("s3://{}/{}", name.bucket(), name.key()).as_bytes())
 }
 
-fn refused(code: Code, text: &str) -> Status {
+pub(super) fn refused(code: Code, text: &str) -> Status {
     status(code, &format!("synod: {text}"), true)
 }
 
@@ -110,7 +110,10 @@ pub(super) fn acl_forbids(key: &Bytes) -> Status {
 
 /// Why a group did not take `part`, or could not be read. `name` is `None` for files.
 pub(super) fn aborted(name: Option<&str>, part: &Part, reason: Reason) -> Status {
-    let place = name.map_or_else(|| "the group of files".to_owned(), place);
+    aborted_in(&name.map_or_else(|| "the group of files".to_owned(), place), part, reason)
+}
+
+pub(super) fn aborted_in(place: &str, part: &Part, reason: Reason) -> Status {
     let (code, why) = match reason {
         Reason::Refused(Refusal::Znode { at, reason }) => return znode(&part.writes[at].0, reason),
         Reason::Refused(Refusal::ZnodeUnreadable { at }) => {

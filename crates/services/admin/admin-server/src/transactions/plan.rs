@@ -1,8 +1,9 @@
 //! Checks the request for a commit, and splits it by key space.
 
 use super::errors::{file, key_in, place};
+use super::streams;
 use crate::files::errors::invalid;
-use crate::limits::{COMMIT_ID_BYTES_MAX, TRANSACTION_KEY_SPACES_MAX};
+use crate::limits::{COMMIT_ID_BYTES_MAX, COMMIT_MESSAGES_MAX, TRANSACTION_KEY_SPACES_MAX};
 use bytes::Bytes;
 use prost::Message;
 use ring::digest::{Context, SHA256};
@@ -12,6 +13,7 @@ use synod_api::synod::transactions::v1::{self as pb, operation::Kind};
 use synod_etcd_server::Limits;
 use synod_etcd_server::extension::compare;
 use synod_files_server::{FileChange, Name};
+use synod_kafka_rules::commits::{Advance, Produce};
 use synod_mvcc::{
     Command, CommitProtocol, IntentWrite, KEY_BYTES_MAX, LEASE_TTL_SECONDS_MAX, Part, Txn,
 };
@@ -27,6 +29,8 @@ pub(super) struct Plan {
     /// The parts with the numbers of their conditions, by key space. The default one has no name, and a part if there is an id.
     pub(super) parts: BTreeMap<String, (Part, Vec<u32>)>,
     pub(super) files: Vec<FileChange>,
+    pub(super) messages: Vec<Produce>,
+    pub(super) advances: Vec<Advance>,
     pub(super) protocol: CommitProtocol,
     pub(super) id: Option<CommitId>,
 }
@@ -38,7 +42,7 @@ impl Plan {
             plan.add_condition(number, condition, &mut hash)?;
         }
         for operation in &request.operations {
-            plan.add_operation(operation)?;
+            plan.add_operation(operation, request.conditions.len())?;
             hash.update(&[&[2][..], &operation.encode_length_delimited_to_vec()].concat());
         }
         if !request.id.is_empty() || request.id_lifetime_seconds != 0 {
@@ -48,13 +52,17 @@ impl Plan {
             plan.parts.entry(String::new()).or_default();
         }
         plan.protocol = plan.protocol_of(request.protocol)?;
-        if plan.parts.is_empty() && plan.files.is_empty() {
+        if plan.parts.is_empty() && plan.files.is_empty() && !plan.has_streams() {
             // It is an entry of the default key space all the same, so it needs a user there.
             plan.parts.entry(String::new()).or_default();
         }
         plan.check_sizes(limits)?;
         plan.check_duplicates()?;
         Ok(plan)
+    }
+
+    pub(super) fn has_streams(&self) -> bool {
+        !self.messages.is_empty() || !self.advances.is_empty()
     }
 
     fn add_condition(
@@ -87,7 +95,11 @@ impl Plan {
         Ok(())
     }
 
-    fn add_operation(&mut self, operation: &pb::Operation) -> Result<(), Status> {
+    fn add_operation(
+        &mut self,
+        operation: &pb::Operation,
+        conditions: usize,
+    ) -> Result<(), Status> {
         match operation.kind.as_ref().ok_or_else(|| invalid("an operation is empty"))? {
             Kind::Put(put) => {
                 self.write(&put.key_space, &put.key, IntentWrite::put(put.value.clone()))?
@@ -99,6 +111,10 @@ impl Plan {
                 let (from, to) =
                     (name_of(rename.source.as_ref())?, name_of(rename.target.as_ref())?);
                 self.files.push(FileChange::Rename { from, to });
+            }
+            Kind::Produce(message) => self.messages.push(streams::produce(message)?),
+            Kind::Advance(advance) => {
+                self.advances.push(streams::advance(advance, conditions + self.advances.len() + 1)?)
             }
             Kind::DeleteFile(delete) => {
                 self.files.push(FileChange::Delete(name_of(delete.file.as_ref())?))
@@ -121,6 +137,7 @@ impl Plan {
             Ok(pb::Protocol::TwoPhase) => return Ok(CommitProtocol::TwoPhase),
             Ok(pb::Protocol::ThreePhase) if self.id.is_some() => "an id",
             Ok(pb::Protocol::ThreePhase) if !self.files.is_empty() => "files",
+            Ok(pb::Protocol::ThreePhase) if self.has_streams() => "messages or offsets",
             Ok(pb::Protocol::ThreePhase) if self.parts.contains_key("") => {
                 "the default key space or znodes"
             }
@@ -143,6 +160,14 @@ impl Plan {
             too_large(&place(name), part.writes.len(), "operations", count_max)?;
             too_large(&place(name), bytes_of(part), "bytes", bytes_max)?;
         }
+        too_large("topics", self.messages.len(), "messages", COMMIT_MESSAGES_MAX)?;
+        too_large(
+            &streams::topics(self),
+            self.messages.iter().map(streams::bytes_of).sum(),
+            "bytes",
+            bytes_max,
+        )?;
+        too_large("consumer groups", self.advances.len(), "operations", count_max)?;
         too_large("files", self.files.len(), "operations", count_max)
     }
 
@@ -170,7 +195,7 @@ fn bytes_of(part: &Part) -> usize {
     });
     let written = part.writes.iter().map(|(key, write)| match write {
         IntentWrite::Put { value, .. } => key.len() + value.len(),
-        IntentWrite::Delete | IntentWrite::Guard => key.len(),
+        IntentWrite::Delete | IntentWrite::Guard | IntentWrite::Append(_) => key.len(),
     });
     compared.chain(written).sum()
 }

@@ -68,6 +68,18 @@ pub(crate) async fn topic(visitor: Visitor) -> Result<Page, Problem> {
         .fact("Messages", Cell::count(it.messages))
         .fact("Size", Cell::size(it.bytes))
         .command(visitor.command(&["topic", "describe"], shell::name(&it.name)));
+    let facts = it.feed.iter().fold(facts, |facts, feed| {
+        let place = if feed.key_space.is_empty() {
+            String::new()
+        } else {
+            format!(" in {}", feed.key_space)
+        };
+        let state = match feed.stopped_because.as_str() {
+            "" => Cell::whole("running"),
+            why => Cell::whole(format!("stopped: {why}")).tone(Tone::Warning),
+        };
+        facts.fact("Follows", Cell::whole(format!("{:?}{place}", feed.source))).fact("Feed", state)
+    });
     let row = |it: &pb::Partition| {
         let number = |of: fn(pb::Extent) -> Cell| it.extent.map_or_else(unavailable, of);
         vec![

@@ -64,6 +64,8 @@ pub enum Error {
     NotLeader,
     /// The named member cannot become the leader.
     BadTransferee,
+    /// A change feed has yet to read what a compaction would discard.
+    HistoryNeeded,
     /// Leadership was not transferred in time.
     TimeoutTransfer,
     /// A client offers a user and a password, but there are no users. Clients continue without.
@@ -130,7 +132,7 @@ pub enum Error {
 
 impl Error {
     /// Every error, for tests.
-    pub const ALL: [Self; 58] = [
+    pub const ALL: [Self; 59] = [
         Self::EmptyKey,
         Self::KeyNotFound,
         Self::ValueProvided,
@@ -158,6 +160,7 @@ impl Error {
         Self::Learner,
         Self::NotLeader,
         Self::BadTransferee,
+        Self::HistoryNeeded,
         Self::TimeoutTransfer,
         Self::AuthNotEnabled,
         Self::VerifyOnly,
@@ -242,6 +245,11 @@ impl Error {
             }
             Self::NotLeader => (Code::FailedPrecondition, "etcdserver: not leader"),
             Self::BadTransferee => (Code::FailedPrecondition, "etcdserver: bad leader transferee"),
+            Self::HistoryNeeded => (
+                Code::FailedPrecondition,
+                "synod: a change feed has yet to read this history: retry, or give it up with `synod topic stop`; \
+                 `synod cluster health` names it",
+            ),
             Self::TimeoutTransfer => {
                 (Code::Unavailable, "etcdserver: request timed out, leader transfer took too long")
             }
@@ -392,6 +400,7 @@ impl From<Refused> for Error {
             Refused::Learner => Self::Learner,
             Refused::NotLeader => Self::NotLeader,
             Refused::BadTransferee => Self::BadTransferee,
+            Refused::HistoryNeeded => Self::HistoryNeeded,
             Refused::Members(refusal) => refusal.into(),
             Refused::Denied(reason) => reason.into(),
             Refused::Accounts(refusal) => refusal.into(),

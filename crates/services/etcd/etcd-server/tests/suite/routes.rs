@@ -227,6 +227,9 @@ const ROUTES: &[Route] = &[
     ("synod.setup.v1.Setup/Trust", &[], Nothing),
     // Nor has it streams. `tests/streams/test_rights.py` covers the rights to topics and consumer groups.
     ("synod.streams.v1.Streams/AbortTransaction", &[("transactional_id", "none")], Root),
+    ("synod.streams.v1.Streams/CreateFeed", &[("topic", "none")], Root),
+    ("synod.streams.v1.Streams/ResumeFeed", &[("topic", "none")], Root),
+    ("synod.streams.v1.Streams/StopFeed", &[("topic", "none")], Root),
     ("synod.streams.v1.Streams/CreateTopic", &[("topic", "none")], Root),
     ("synod.streams.v1.Streams/DeleteTopic", &[("topic", "none")], Root),
     ("synod.streams.v1.Streams/DescribeConsumerGroup", &[("consumer_group", "none")], RootReads),

@@ -7,7 +7,8 @@ use bytes::Bytes;
 use std::collections::BTreeMap;
 use synod_codec::{DecodeError, Writer};
 use synod_mvcc::{
-    Command, Compare, KeyRange, KeyValue, ReadError, Reader, Revision, Txn, TxnOperation,
+    Command, Compare, CompareOperator, CompareTarget, IntentWrite, KeyRange, KeyValue, Part,
+    ReadError, Reader, Revision, Txn, TxnOperation,
 };
 use synod_partitions::{PartitionId, TopicId};
 
@@ -88,6 +89,46 @@ pub(crate) fn publish<'a>(
     };
     let puts = offsets.map(|(id, it)| keys::put(key(&prefix, id.topic, id.index), it.encode()));
     puts.chain([TxnOperation::Txn(create)]).collect()
+}
+
+/// Adds an offset to the part of a commit, with conditions that hold while the group's offset is `from`, whatever its metadata is.
+/// Preconditions say what `state` has shown of whether the offset and the group exist.
+pub(crate) fn advance(
+    part: &mut Part,
+    state: &Reader,
+    group: &str,
+    from: i64,
+    to: &Offset,
+) -> Result<(), ReadError> {
+    let compare = |key: &Bytes, operator, target| Compare {
+        range: KeyRange::single(key.clone()),
+        operator,
+        target,
+    };
+    let mut exists = |key: &Bytes| {
+        let exists = keys::get(state, key.clone())?.is_some();
+        let operator = if exists { CompareOperator::Greater } else { CompareOperator::Equal };
+        part.preconditions.push(compare(key, operator, CompareTarget::Version(0)));
+        Ok::<_, ReadError>(exists)
+    };
+    let (header, key) = (keys::header(group), key(&keys::offsets(group), to.topic, to.partition));
+    if !exists(&header)? && part.writes.iter().all(|(written, _)| *written != header) {
+        part.writes.push((header, IntentWrite::put(Header::default().encode())));
+    }
+    if from != 0 || exists(&key)? {
+        // A record begins with its offset, whose last byte is below 128.
+        let start = keys::number(from);
+        let mut end = start.to_vec();
+        end[start.len() - 1] += 1;
+        part.conditions.push(compare(&key, CompareOperator::Greater, CompareTarget::Value(start)));
+        part.conditions.push(compare(
+            &key,
+            CompareOperator::Less,
+            CompareTarget::Value(end.into()),
+        ));
+    }
+    part.writes.push((key, IntentWrite::put(to.committed.encode())));
+    Ok(())
 }
 
 /// The commands that delete offsets, unless the group has changed since `record` was read.

@@ -38,7 +38,7 @@ pub(crate) async fn create_topics(
             Some(1) => {
                 let name = (&*asked.name, TopicUse::Manage);
                 call.streams
-                    .create(&call.access, name, parse(call, &asked), request.validate_only)
+                    .create(&call.access, name, parse(call, &asked), None, request.validate_only)
                     .await
             }
             Some(_) => Err(Error::new(ErrorCode::INVALID_REQUEST, "Duplicate topic name.")),

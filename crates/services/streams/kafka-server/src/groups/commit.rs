@@ -165,7 +165,7 @@ pub(super) async fn propose_all(
     commands: &[Command],
 ) -> Result<bool, ErrorCode> {
     for command in commands {
-        match call.access.propose_needing(needs, command).await {
+        match call.access.propose_after_commits(needs, command).await {
             Ok(applied) if took_effect(&applied) => {}
             Ok(_) => return Ok(false),
             Err(Failure::Unknown(_)) => return Err(ErrorCode::REQUEST_TIMED_OUT),

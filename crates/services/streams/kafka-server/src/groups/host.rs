@@ -220,7 +220,7 @@ impl Term<'_> {
 /// Proposes a command until the group has room for it. Overload is no reason to end all waiting joins.
 async fn write(node: &Access, command: &Command) -> Result<Applied, Failure> {
     loop {
-        match node.propose_needing(&[], command).await {
+        match node.propose_after_commits(&[], command).await {
             Err(Failure::Refused(Refused::TooManyRequests)) => sleep(RETRY_DELAY).await,
             result => return result,
         }

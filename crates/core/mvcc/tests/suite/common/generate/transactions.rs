@@ -9,8 +9,9 @@ use proptest::prelude::*;
 use synod_consensus::GroupId;
 use synod_mvcc::{
     Attempt, Author, Commit, CommitProtocol, Compare, CompareOperator, CompareTarget, Fate,
-    IntentWrite, KeyRange, LeaseId, Part, TransactionCommand, TransactionId, VoteStep,
+    IntentWrite, KeyRange, LeaseId, Messages, Part, TransactionCommand, TransactionId, VoteStep,
 };
+use synod_partitions::{BatchRecipe, PartitionId, TopicId};
 
 fn transaction() -> impl Strategy<Value = TransactionId> {
     (0u8..4).prop_map(|number| TransactionId([number; 16]))
@@ -42,7 +43,16 @@ fn write() -> impl Strategy<Value = IntentWrite> {
         4 => (value(), lease).prop_map(|(value, lease)| IntentWrite::Put { value, lease }),
         2 => Just(IntentWrite::Delete),
         1 => Just(IntentWrite::Guard),
+        1 => messages().prop_map(|it| it.into_write().1),
     ]
+}
+
+fn messages() -> impl Strategy<Value = Messages> {
+    (0u8..3, 0u32..2, 1u32..3).prop_map(|(topic, index, records)| Messages {
+        partition: PartitionId { topic: TopicId([topic; 16]), index },
+        time_ms: 0,
+        batch: BatchRecipe { records, timestamp_ms: 0, sequence: None, body: b"records" }.batch(),
+    })
 }
 
 /// Mostly one that holds while the key is young or absent.

@@ -1,0 +1,311 @@
+//! Creates, stops and resumes feeds, on any node.
+
+use crate::Feeds;
+use crate::limits::{COMPACTION_WAIT, KEEP_HISTORY_DEFAULT, KEEP_HISTORY_MAX};
+use crate::rights::require_source;
+use futures::future::try_join_all;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+use synod_access::{Access, Failure, Refused};
+use synod_auth::{Denied, Need};
+use synod_consensus::GroupId;
+use synod_feed_rules::{Position, Source};
+use synod_kafka_rules::Error;
+use synod_kafka_rules::feed::{Feed, Start, State, Stop};
+use synod_kafka_rules::topics::Topic;
+use synod_kafka_server::error_of;
+use synod_kafka_wire::ErrorCode;
+use synod_mvcc::{KeyRange, Refusal, Revision};
+use synod_transaction::{Reason, Scan};
+use tokio::time::timeout;
+
+/// What a user asks a new topic to follow.
+#[derive(Debug)]
+pub struct NewFeed {
+    /// See [`Feed::key_space`].
+    pub key_space: String,
+    /// See [`Feed::source`].
+    pub source: String,
+    /// See [`Feed::keep_history_ms`].
+    pub keep_history: Option<Duration>,
+}
+
+/// Where a user asks a feed to begin.
+#[expect(missing_debug_implementations, reason = "it has a password")]
+pub struct WantedStart {
+    /// See [`Start::has_snapshot`].
+    pub has_snapshot: bool,
+    /// See [`Start::revision`].
+    pub revision: Option<Revision>,
+    /// The user's name and password in a team's key space.
+    pub login: Option<(String, String)>,
+}
+
+impl Feeds {
+    /// Checks a new feed, and finds its start. The caller creates the topic with it.
+    ///
+    /// # Errors
+    /// The source is invalid or missing, the user may not read it, or its history lacks the start.
+    pub async fn define(
+        &self,
+        user: &Access,
+        new: NewFeed,
+        wanted: &WantedStart,
+    ) -> Result<Feed, Error> {
+        self.streams.require_version_4("a change feed")?;
+        let NewFeed { key_space, source, keep_history } = new;
+        let keep_history = keep_history.unwrap_or(KEEP_HISTORY_DEFAULT);
+        if keep_history > KEEP_HISTORY_MAX {
+            return Err(invalid(format!(
+                "a source keeps its history for at most {} hours",
+                KEEP_HISTORY_MAX.as_secs() / 3600
+            )));
+        }
+        let reader = self.open(user, (&key_space, &source), wanted).await?;
+        Ok(Feed {
+            start: self.start(reader.group(), wanted).await?,
+            user: name_of(user),
+            source_user: name_of(&reader),
+            keep_history_ms: keep_history.as_secs() * 1000,
+            state: State::Running,
+            key_space,
+            source,
+        })
+    }
+
+    /// Stops a feed, unless it has stopped already.
+    ///
+    /// # Errors
+    /// The topic is no feed, or the user may not manage it.
+    pub async fn stop(&self, user: &Access, name: &str) -> Result<(), Error> {
+        let (topic, feed) = self.existing(name).await?;
+        let state = State::Stopped(feed.stop().unwrap_or(Stop::Requested));
+        self.replace(user, &topic, Feed { state, ..feed }).await
+    }
+
+    /// Lets a feed run by the rights of `user`: from its position, or from a new start.
+    ///
+    /// # Errors
+    /// As for a new feed. Without a new start, also if it would skip a change.
+    pub async fn resume(
+        &self,
+        user: &Access,
+        name: &str,
+        wanted: &WantedStart,
+    ) -> Result<(), Error> {
+        let (topic, mut feed) = self.existing(name).await?;
+        let reader = self.open(user, (&feed.key_space, &feed.source), wanted).await?;
+        if !wanted.has_snapshot && wanted.revision.is_none() {
+            self.check_continues(&topic, &feed, reader.group()).await?;
+        } else if feed.stop().is_some() {
+            feed.start =
+                Start { epoch: feed.start.epoch + 1, ..self.start(reader.group(), wanted).await? };
+        } else {
+            return Err(invalid(format!(
+                "the feed of '{name}' runs, and a new start could skip or repeat changes: stop it first"
+            )));
+        }
+        self.replace(
+            user,
+            &topic,
+            Feed {
+                user: name_of(user),
+                source_user: name_of(&reader),
+                state: State::Running,
+                ..feed
+            },
+        )
+        .await
+    }
+
+    /// The revision of the source up to which a topic has all changes; `None` during its snapshot, or if a data group does not respond.
+    pub async fn revision(&self, topic: &Arc<Topic>) -> Option<Revision> {
+        let positions = self.positions(topic).await?;
+        positions.iter().map(|it| (!it.is_in_snapshot()).then(|| it.revision())).min()?
+    }
+
+    async fn positions(&self, topic: &Arc<Topic>) -> Option<Vec<Position>> {
+        let groups: BTreeSet<GroupId> = topic.partitions.iter().copied().collect();
+        let followers = try_join_all(groups.into_iter().map(|group| self.follower(topic, group)));
+        Some(
+            timeout(COMPACTION_WAIT, followers)
+                .await
+                .ok()?
+                .ok()?
+                .iter()
+                .map(|it| it.position().clone())
+                .collect(),
+        )
+    }
+
+    async fn existing(&self, name: &str) -> Result<(Arc<Topic>, Feed), Error> {
+        let topic = Arc::clone(
+            self.streams.current_topics().await.map_err(|it| error_of(&it))?.existing(name)?,
+        );
+        let feed = topic
+            .feed
+            .clone()
+            .ok_or_else(|| invalid(format!("the topic '{name}' is no change feed")))?;
+        Ok((topic, feed))
+    }
+
+    async fn replace(&self, user: &Access, topic: &Topic, feed: Feed) -> Result<(), Error> {
+        let is_replaced =
+            self.streams.replace_feed(user, topic, feed).await.map_err(|it| error_of(&it))?;
+        if is_replaced { Ok(()) } else { Err(unavailable("the feed has just changed")) }
+    }
+
+    /// Returns the user's access to the group of a source that it may read.
+    async fn open(
+        &self,
+        user: &Access,
+        (key_space, text): (&str, &str),
+        wanted: &WantedStart,
+    ) -> Result<Access, Error> {
+        let source = Source::parse(key_space, text).map_err(invalid)?;
+        let refused = |failure| refusal((key_space, text), failure);
+        if let Source::Objects { bucket, .. } = &source {
+            let missing = || invalid(format!("there is no bucket {bucket:?}: create it first"));
+            let user =
+                user.in_group(self.files.find().await.map_err(refused)?.ok_or_else(missing)?);
+            user.linearize().await.map_err(refused)?;
+            require_source(&user, &source).await.map_err(refused)?;
+            synod_files_rules::State(user.as_node().reader_now().map_err(refused)?)
+                .bucket(bucket)
+                .map_err(|_| missing())?;
+            return Ok(user);
+        }
+        let user = logged_in(user, key_space, wanted).await.map_err(refused)?;
+        // This node may have no replica of the key space.
+        user.confirm_rights().await.map_err(refused)?;
+        if !source.ranges().into_iter().all(|range| user.allows(&Need::Read(range))) {
+            let why = user.refuse_with(if user.user().is_some() {
+                Denied::NotPermitted
+            } else {
+                Denied::NoUser
+            });
+            return Err(refused(Failure::Refused(Refused::Denied(why))));
+        }
+        Ok(user)
+    }
+
+    /// The oldest and the newest revision at which a feed of a group can begin.
+    async fn starts(&self, group: GroupId) -> Result<(Revision, Revision), Error> {
+        let within = &self.node.in_group(group);
+        let read_at = |revision| async move {
+            match self
+                .node
+                .scan(within, Scan { range: KeyRange::single(vec![0].into()), revision })
+                .await
+            {
+                Ok(Ok(page)) => Ok(page.revision.next()),
+                Ok(Err(Reason::Refused(Refusal::Compacted { at }))) => Ok(at.next()),
+                _ => Err(unavailable("the source does not respond")),
+            }
+        };
+        Ok((read_at(Some(Revision::FIRST)).await?, read_at(None).await?))
+    }
+
+    async fn start(&self, group: GroupId, wanted: &WantedStart) -> Result<Start, Error> {
+        let (oldest, next) = self.starts(group).await?;
+        let asked = wanted.revision.unwrap_or(next);
+        // The first revision is the empty key space.
+        let revision = if asked == Revision::FIRST { asked.next() } else { asked };
+        if revision < oldest {
+            return Err(invalid(format!(
+                "revision {} of the source is compacted: the oldest possible one is {}, or begin with a snapshot",
+                asked.0, oldest.0
+            )));
+        }
+        if revision > next {
+            return Err(invalid(format!(
+                "revision {} is in the future: the source's next one is {}",
+                asked.0, next.0
+            )));
+        }
+        Ok(Start {
+            epoch: 0,
+            cluster: self.node.identity().cluster_id,
+            group,
+            revision,
+            has_snapshot: wanted.has_snapshot,
+        })
+    }
+
+    async fn check_continues(
+        &self,
+        topic: &Arc<Topic>,
+        feed: &Feed,
+        group: GroupId,
+    ) -> Result<(), Error> {
+        let (oldest, _) = self.starts(group).await?;
+        let is_same =
+            (feed.start.cluster, feed.start.group) == (self.node.identity().cluster_id, group);
+        let why = if is_same && feed.stop() != Some(Stop::Replaced) {
+            let positions = self
+                .positions(topic)
+                .await
+                .ok_or_else(|| unavailable("a data group of the topic does not respond"))?;
+            if positions.iter().all(|it| it.revision().next() >= oldest) {
+                return Ok(());
+            }
+            Stop::Compacted
+        } else {
+            Stop::Replaced
+        };
+        Err(invalid(format!(
+            "the feed cannot continue without a gap: {why}. Resume it with --snapshot, or with --from-revision {}, the oldest possible one",
+            oldest.0
+        )))
+    }
+}
+
+async fn logged_in(
+    user: &Access,
+    key_space: &str,
+    wanted: &WantedStart,
+) -> Result<Access, Failure> {
+    if key_space.is_empty() {
+        return Ok(user.clone());
+    }
+    let within = user.in_key_space(key_space, None).await?;
+    within.confirm_rights().await?;
+    let Some((name, password)) = wanted.login.as_ref().filter(|_| within.checks_rights()) else {
+        return Ok(within);
+    };
+    user.in_key_space(key_space, Some(&within.log_in(name, password).await?)).await
+}
+
+fn refusal((key_space, source): (&str, &str), failure: Failure) -> Error {
+    let place = if key_space.is_empty() {
+        String::new()
+    } else {
+        format!(" in the key space {:?}", format!("{key_space:.64}"))
+    };
+    let denied = |text| Error::new(ErrorCode::CLUSTER_AUTHORIZATION_FAILED, text);
+    match failure {
+        Failure::Refused(Refused::Denied(Denied::NoUser)) => {
+            denied(format!("a feed needs a user{place}: give --keyspace-user"))
+        }
+        Failure::Refused(Refused::Denied(why)) => denied(format!(
+            "{why}: a feed needs the right to read all of {source:?}{place}, because it shows that to every reader of its topic"
+        )),
+        Failure::Refused(Refused::KeySpaces(why)) => {
+            invalid(format!("cannot follow {source:?}{place}: {why}"))
+        }
+        _ => unavailable("the source does not respond"),
+    }
+}
+
+fn name_of(user: &Access) -> String {
+    user.user().unwrap_or_default().to_owned()
+}
+
+fn invalid(text: String) -> Error {
+    Error::new(ErrorCode::INVALID_REQUEST, text)
+}
+
+fn unavailable(why: &str) -> Error {
+    Error::new(ErrorCode::LEADER_NOT_AVAILABLE, format!("{why}: try again"))
+}

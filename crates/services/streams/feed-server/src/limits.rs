@@ -1,0 +1,45 @@
+//! The limits and intervals of feeds.
+
+use std::time::Duration;
+
+/// For how long a feed may hold back the compaction of its source, unless its creator says otherwise: an operator can repair a data
+/// group within a day.
+pub(crate) const KEEP_HISTORY_DEFAULT: Duration = Duration::from_hours(24);
+
+/// The most that a creator may ask for. The history counts for the source's quota.
+pub(crate) const KEEP_HISTORY_MAX: Duration = Duration::from_hours(7 * 24);
+
+/// How long a compaction waits for feeds. etcd's clients give up after 5 s.
+pub(crate) const COMPACTION_WAIT: Duration = Duration::from_secs(3);
+
+/// How long it waits for the service group before and after that. A team's key space can work while that group has no majority.
+pub(crate) const SERVICE_WAIT: Duration = Duration::from_millis(700);
+
+/// How often a node looks which sources it leads. It adds to the pause of a feed after an election.
+pub(crate) const LEADER_INTERVAL: Duration = Duration::from_millis(200);
+
+/// How often an idle feed checks its rights, and the leader of the service group reports on all feeds.
+pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How often a feed stores a position that only other keys have moved. Its next runner reads their changes again.
+pub(crate) const SAVE_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The pause after a step that has failed.
+pub(crate) const RETRY_DELAY: Duration = Duration::from_millis(100);
+
+/// A runner that is at most so many revisions behind finds them in memory, and needs no thread for the disk.
+pub(crate) const RECENT_REVISIONS_MAX: u64 = 256;
+
+/// Every change of a source wakes all its runners. One that finds nothing pauses this long for each runner of the node, so that together
+/// they take a few percent of a core.
+pub(crate) const PAUSE_PER_RUNNER: Duration = Duration::from_micros(125);
+
+/// A runner that falls behind during its own entry has a busy source. It then waits for a third of the entry's duration for each
+/// revision beyond the second, at most this long, so that its entries leave the disks to the source's clients.
+pub(crate) const LINGER_MAX: Duration = Duration::from_millis(10);
+
+/// Health warns of a feed that has not been up to date for this long.
+pub(crate) const LAG_WARNING: Duration = Duration::from_secs(60);
+
+/// How often the positions of deleted feeds are removed.
+pub(crate) const SWEEP_INTERVAL: Duration = Duration::from_hours(1);

@@ -1,0 +1,138 @@
+//! What the record of a topic says of its change feed. `synod-feed-rules` has the feed's steps.
+
+use std::fmt;
+use synod_codec::{DecodeError, Reader as Fields, Writer};
+use synod_consensus::GroupId;
+use synod_mvcc::Revision;
+
+/// A change feed.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Feed {
+    /// A team's key space; empty for the default one, znodes and files.
+    pub key_space: String,
+    /// A prefix of keys, `zk:/PATH` or `s3://BUCKET/PREFIX`.
+    pub source: String,
+    /// Where in the source's history it begins.
+    pub start: Start,
+    /// The user who needs the right to the topic; empty for none.
+    pub user: String,
+    /// The user who needs the right to the source. It differs only in a team's key space.
+    pub source_user: String,
+    /// For how long it may hold back the compaction of its source.
+    pub keep_history_ms: u64,
+    /// Whether it runs.
+    pub state: State,
+}
+
+/// A place in the history of a source. A restore or a recovery of the cluster begins another history.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Start {
+    /// Rises whenever the feed gets a new start, which makes the stored positions void.
+    pub epoch: u64,
+    /// The id of the cluster.
+    pub cluster: u64,
+    /// The group that has the source.
+    pub group: GroupId,
+    /// The revision of the first change.
+    pub revision: Revision,
+    /// Whether a snapshot of the revision before it comes first.
+    pub has_snapshot: bool,
+}
+
+/// See [`Feed::state`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum State {
+    /// It writes the changes as they happen.
+    Running,
+    /// It runs, but has held back a compaction since this time, in milliseconds since 1970.
+    Behind(u64),
+    /// It writes nothing, and its source keeps no history for it.
+    Stopped(Stop),
+}
+
+/// Why a feed has stopped. The numbers are stored.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Stop {
+    /// A user has asked for that.
+    Requested = 2,
+    /// Its user has lost a right.
+    Denied,
+    /// It has held back a compaction for as long as it may.
+    Overdue,
+    /// Its next change is compacted.
+    Compacted,
+    /// The source has another history than the one that it has followed.
+    Replaced,
+    /// The source's group is gone.
+    Deleted,
+}
+
+impl fmt::Display for Stop {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Requested => "a user has stopped it",
+            Self::Denied => "its user lacks the right to read the source or to write the topic",
+            Self::Overdue => "it was behind for longer than the source keeps its history",
+            Self::Compacted => "changes that it had not read are compacted",
+            Self::Replaced => {
+                "the source was restored or recovered, so its history does not continue"
+            }
+            Self::Deleted => "its key space was deleted",
+        })
+    }
+}
+
+impl Feed {
+    /// Why it has stopped, if it has.
+    #[must_use]
+    pub fn stop(&self) -> Option<Stop> {
+        if let State::Stopped(why) = self.state { Some(why) } else { None }
+    }
+
+    pub(crate) fn write(&self, out: &mut Writer) {
+        let Start { epoch, cluster, group, revision, has_snapshot } = self.start;
+        out.string(&self.key_space).string(&self.source);
+        out.varint(epoch).u64(cluster).varint(group.0).signed(revision.0).bool(has_snapshot);
+        out.string(&self.user).string(&self.source_user).varint(self.keep_history_ms);
+        match self.state {
+            State::Running => out.u8(0),
+            State::Behind(since_ms) => out.u8(1).varint(since_ms),
+            State::Stopped(why) => out.u8(why as u8),
+        };
+    }
+
+    pub(crate) fn read(input: &mut Fields) -> Result<Self, DecodeError> {
+        let stops = [
+            Stop::Requested,
+            Stop::Denied,
+            Stop::Overdue,
+            Stop::Compacted,
+            Stop::Replaced,
+            Stop::Deleted,
+        ];
+        Ok(Self {
+            key_space: input.string()?,
+            source: input.string()?,
+            start: Start {
+                epoch: input.varint()?,
+                cluster: input.u64()?,
+                group: GroupId(input.varint()?),
+                revision: Revision(input.signed()?),
+                has_snapshot: input.bool()?,
+            },
+            user: input.string()?,
+            source_user: input.string()?,
+            keep_history_ms: input.varint()?,
+            state: match input.u8()? {
+                0 => State::Running,
+                1 => State::Behind(input.varint()?),
+                tag => {
+                    let why = stops.into_iter().find(|it| *it as u8 == tag);
+                    State::Stopped(
+                        why.ok_or(DecodeError::UnknownTag("state of a feed", tag.into()))?,
+                    )
+                }
+            },
+        })
+    }
+}
