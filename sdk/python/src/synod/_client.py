@@ -1,0 +1,213 @@
+"""Reads, commits, and functions that run as transactions."""
+
+import base64
+import dataclasses
+import inspect
+import os
+import secrets
+import ssl
+import time
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import NoReturn, Self, TypeVar
+
+from synod._commit import Commit, Key, key_json, split
+from synod._errors import AlreadyCommitted, ConditionFailed, Unavailable, Unknown
+from synod._gateway import Endpoint, Gateway, attempts
+
+T = TypeVar("T")
+# The keys that record the outcomes of ids.
+IDS = "synod/commits/"
+
+
+@dataclasses.dataclass(frozen=True)
+class KeyValue:
+    """A key that exists."""
+
+    value: bytes
+    mod_revision: int
+    """The revision of its last write."""
+
+
+@dataclasses.dataclass(frozen=True)
+class Committed:
+    """A commit that has taken effect."""
+
+    revision: int
+    """Its revision in the default key space, if it wrote there or has an id."""
+    is_repeated: bool
+    """Whether an earlier request with its id had committed it."""
+
+
+class Client:
+    """A cluster. Threads and forked processes may share it."""
+
+    def __init__(self, endpoints: str | Iterable[str] | None = None, *, user: tuple[str, str] | None = None,
+                 tls: ssl.SSLContext | None = None, key_space_users: Mapping[str, tuple[str, str]] | None = None,
+                 znode_digests: Sequence[str] = (), timeout: float = 30) -> None:
+        """A user is a name and a password. `timeout` is for a call with its retries, in seconds.
+
+        Without `endpoints`, the variables SYNOD_ENDPOINTS, SYNOD_USER (NAME:PASSWORD) and SYNOD_CACERT apply.
+        """
+        if endpoints is None:
+            endpoints = os.environ.get("SYNOD_ENDPOINTS") or "127.0.0.1:2379"
+            name, _, password = os.environ.get("SYNOD_USER", "").partition(":")
+            user = user or ((name, password) if name else None)
+            if not tls and (authority := os.environ.get("SYNOD_CACERT")):
+                tls = ssl.create_default_context(cafile=authority)
+        urls = [it.strip() for it in (endpoints.split(",") if isinstance(endpoints, str) else endpoints) if it.strip()]
+        if not urls or timeout <= 0:
+            raise ValueError("a client needs an endpoint, and a timeout above 0")
+        logins = {**(key_space_users or {}), **({"": user} if user else {})}
+        self._gateway = Gateway([Endpoint(url, tls) for url in urls], logins, timeout)
+        self._digests, self._timeout = list(znode_digests), timeout
+
+    def get(self, key: Key) -> bytes | None:
+        """Returns the value of a key or znode; None if it does not exist."""
+        found = self.read(key)[0]
+        return found.value if found else None
+
+    def read(self, *keys: Key) -> list[KeyValue | None]:
+        """Reads keys of any key spaces as of one moment."""
+        return self._read(keys, self._deadline())
+
+    def commit(self, commit: Commit, *, id: str | None = None, id_lifetime_seconds: int = 0) -> Committed:
+        """Applies all operations, or raises `ConditionFailed`.
+
+        With an id, it also retries after an unknown outcome, and every repetition gets the same result. The id stays
+        until its lifetime ends; by default, until you delete the key `synod/commits/ID`.
+        """
+        if id_lifetime_seconds and id_lifetime_seconds <= 2 * self._timeout:
+            raise ValueError("the lifetime of an id must be more than twice the timeout, or a retry could commit again")
+        return self._commit(commit, self._deadline(), "" if id is None else _checked(id), id_lifetime_seconds)
+
+    def outcome(self, id: str) -> bool:
+        """Returns whether the commit with this id has taken effect. Aborts it unless it has, so the result is final."""
+        answer = self._gateway.call("outcome", {"id": _checked(id)}, (), self._deadline(), repeats=True)
+        return bool(answer.get("committed"))
+
+    def run(self, function: Callable[["Transaction"], T], *, id: str | None = None) -> T:
+        """Runs a function as one transaction, and returns its result. Its exceptions abort the transaction.
+
+        The function runs again if a key that it has read has changed, so it should have no other effects. With an id,
+        it also runs again after an unknown outcome, and commits at most once: a later call raises `AlreadyCommitted`.
+        """
+        deadline, id_key = self._deadline(), None if id is None else IDS + _checked(id)
+        # The result of each run that may have committed, by what it writes to the key of the id.
+        in_doubt: dict[bytes, T] = {}
+        try:
+            for _ in attempts(deadline):
+                transaction = Transaction(self, deadline)
+                if id_key and (recorded := transaction.get(id_key)) is not None:
+                    # No other run can commit any more.
+                    results, in_doubt = in_doubt, {}
+                    return results[recorded] if recorded in results else _refuse_used_id(id_key, recorded)
+                for result in transaction._run(function, id_key, in_doubt):
+                    return result
+            raise Unavailable("other commits kept changing the keys of the transaction, or the cluster is down")
+        except Exception as error:
+            if in_doubt:
+                raise Unknown(f"one run may still commit, so call it again with its id. Afterwards: {error}") from error
+            raise
+
+    def close(self) -> None:
+        """Closes the idle connections."""
+        for endpoint in self._gateway.endpoints:
+            endpoint.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def _deadline(self) -> float:
+        return time.monotonic() + self._timeout
+
+    def _read(self, keys: Sequence[Key], deadline: float) -> list[KeyValue | None]:
+        if not keys:
+            return []
+        body = {"keys": [key_json(key) for key in keys], "znode_digests": self._digests}
+        results = self._gateway.call("read", body, {split(key)[0] for key in keys}, deadline, repeats=True)["results"]
+        return [KeyValue(base64.b64decode(it["kv"].get("value", "")), int(it["kv"]["mod_revision"])) if it else None
+                for it in results]
+
+    def _commit(self, commit: Commit, deadline: float, id: str = "", lifetime: int = 0) -> Committed:
+        body = {**commit._json(), "id": id, "id_lifetime_seconds": lifetime, "znode_digests": self._digests}
+        answer = self._gateway.call("commit", body, commit._key_spaces(), deadline, repeats=bool(id))
+        if not answer.get("committed"):
+            number = answer.get("failed_condition", 0)
+            raise ConditionFailed(commit._why_failed(number), number)
+        return Committed(int(answer["header"].get("revision", 0)), answer.get("is_repeated", False))
+
+
+def _checked(id: str) -> str:
+    """The API would take an empty id for none."""
+    if not (0 < len(id.encode()) <= 256 and id.isprintable()):
+        raise ValueError("an id has 1 to 256 bytes, and no control characters")
+    return id
+
+
+def _refuse_used_id(key: str, recorded: bytes) -> NoReturn:
+    if recorded.startswith(b"committed"):
+        raise AlreadyCommitted(f"the transaction {key.removeprefix(IDS)} has committed before")
+    raise ConditionFailed(f"the id {key.removeprefix(IDS)} is aborted: another try needs another one")
+
+
+class Transaction(Commit):
+    """One run of the function of `Client.run`. It keeps writes until the function returns, and its reads see them."""
+
+    def __init__(self, client: Client, deadline: float) -> None:
+        super().__init__()
+        self._client, self._deadline = client, deadline
+        self._seen: dict[Key, KeyValue | None] = {}
+
+    def get(self, key: Key) -> bytes | None:
+        """Returns the value of a key or znode; None if it does not exist."""
+        return self.get_many(key)[0]
+
+    def get_many(self, *keys: Key) -> list[bytes | None]:
+        """Returns the values of several keys, with at most one request."""
+        wanted = [split(key) for key in keys]
+        missing = list({key for key in wanted if key not in self._writes and key not in self._seen})
+        self._seen.update(zip(missing, self._client._read(missing, self._deadline), strict=True))
+        return [self._writes.get(key, found.value if (found := self._seen.get(key)) else None) for key in wanted]
+
+    def _run(self, function: Callable[["Transaction"], T], id_key: str | None, in_doubt: dict[bytes, T]) -> list[T]:
+        """Returns the result, or nothing if the function must run again."""
+        try:
+            result = function(self)
+            if inspect.isawaitable(result) or inspect.isgenerator(result):
+                raise TypeError("a transaction is an ordinary function; with asyncio, call run in asyncio.to_thread")
+            return [result] if self._finish(result, id_key, in_doubt) else []
+        except (Unknown, Unavailable):
+            raise
+        except Exception:
+            # Reads of different moments, or an earlier run that has committed, may have caused it.
+            if self._is_current():
+                raise
+            return []
+
+    def _finish(self, result: T, id_key: str | None, in_doubt: dict[bytes, T]) -> bool:
+        # As an ordinary key, the id outlives a conflict. The id of a request would be aborted by it.
+        record = f"committed {secrets.token_hex(16)}".encode()
+        if id_key:
+            self.put(id_key, record)
+        if not (self._writes or self._others or self._conditions):
+            return self._is_current()
+        own = len(self._conditions)
+        for key, found in self._seen.items():
+            self.if_modified_at(key, found.mod_revision if found else 0)
+        try:
+            self._client._commit(self, self._deadline)
+            return True
+        except ConditionFailed as failure:
+            if not own < failure.number <= len(self._conditions):
+                raise
+        except Unknown:
+            if not id_key:
+                raise
+            in_doubt[record] = result
+        return False
+
+    def _is_current(self) -> bool:
+        return self._client._read(list(self._seen), self._deadline) == list(self._seen.values())

@@ -1,0 +1,115 @@
+"""Builds the conditions and operations of a commit."""
+
+import base64
+from collections.abc import Iterable, Mapping
+from typing import Any, Self, TypeAlias
+
+Data: TypeAlias = str | bytes
+Json: TypeAlias = dict[str, Any]
+Key: TypeAlias = Data | tuple[str, Data]
+"""A key of the default key space, `zk:/PATH` for a znode, or the name of a team's key space and a key in it."""
+
+
+def to_bytes(data: Data) -> bytes:
+    if not isinstance(data, str | bytes | bytearray | memoryview):
+        raise TypeError(f"keys and values are str or bytes, not {type(data).__name__}")
+    return data.encode() if isinstance(data, str) else bytes(data)
+
+
+def split(key: Key) -> tuple[str, bytes]:
+    key_space, name = key if isinstance(key, tuple) else ("", key)
+    if not key_space and to_bytes(name).startswith(b"s3://"):
+        raise ValueError(f"{name!r} is a file: a commit can only rename or delete it, with rename_file or delete_file")
+    return key_space, to_bytes(name)
+
+
+def _encoded(**fields: Data | None) -> Json:
+    return {name: base64.b64encode(to_bytes(it)).decode() for name, it in fields.items() if it is not None}
+
+
+def key_json(key: Key) -> Json:
+    key_space, name = split(key)
+    return {"key_space": key_space, **_encoded(key=name)}
+
+
+def _file(url: str) -> Json:
+    bucket, _, key = url.removeprefix("s3://").partition("/")
+    if not (url.startswith("s3://") and key):
+        raise ValueError(f"{url!r} is no s3://BUCKET/KEY")
+    return {"bucket": bucket, "key": key}
+
+
+class Commit:
+    """Operations that take effect together if all conditions hold. Each method changes the commit, and returns it."""
+
+    def __init__(self) -> None:
+        self._conditions: list[tuple[Key, Json]] = []
+        # In the order in which znodes must change.
+        self._writes: dict[tuple[str, bytes], bytes | None] = {}
+        self._others: list[Json] = []
+
+    def if_value(self, key: Key, value: Data) -> Self:
+        """Requires that the key exists and has this value."""
+        self._conditions.append((key, {"target": "VALUE", **_encoded(value=to_bytes(value))}))
+        return self
+
+    def if_modified_at(self, key: Key, revision: int) -> Self:
+        """Requires that the key still has this `KeyValue.mod_revision`."""
+        self._conditions.append((key, {"target": "MOD", "mod_revision": str(revision)}))
+        return self
+
+    def if_absent(self, key: Key) -> Self:
+        """Requires that the key does not exist."""
+        return self.if_modified_at(key, 0)
+
+    def put(self, key: Key, value: Data) -> Self:
+        """Writes a key, or creates or sets a znode. Text is written as UTF-8. The last write of a key counts."""
+        self._writes[split(key)] = to_bytes(value)
+        return self
+
+    def delete(self, key: Key) -> Self:
+        """Deletes a key or a znode, if it exists."""
+        self._writes.pop(split(key), None)
+        self._writes[split(key)] = None
+        return self
+
+    def rename_file(self, source: str, target: str) -> Self:
+        """Renames `s3://BUCKET/KEY`, and replaces the target if it exists."""
+        return self._add(rename_file={"source": _file(source), "target": _file(target)})
+
+    def delete_file(self, file: str) -> Self:
+        """Deletes `s3://BUCKET/KEY`, if it exists."""
+        return self._add(delete_file={"file": _file(file)})
+
+    def produce(self, topic: str, value: Data | None, *, key: Data | None = None, partition: int | None = None,
+                headers: Mapping[str, Data | None] | Iterable[tuple[str, Data | None]] | None = None) -> Self:
+        """Appends a message to a topic that exists. The key chooses the same partition as with Java's producer."""
+        pairs = headers.items() if isinstance(headers, Mapping) else headers or ()
+        return self._add(produce={"topic": topic, **_encoded(key=key, value=value),
+                                  **({} if partition is None else {"partition": partition}),
+                                  "headers": [{"name": name, **_encoded(value=it)} for name, it in pairs]})
+
+    def advance(self, group: str, topic: str, partition: int, from_offset: int, to_offset: int) -> Self:
+        """Moves a consumer group's offset, and requires that it still is `from_offset`. A group without one is at 0."""
+        return self._add(advance={"consumer_group": group, "topic": topic, "partition": partition,
+                                  "from_offset": str(from_offset), "to_offset": str(to_offset)})
+
+    def _add(self, **operation: Json) -> Self:
+        self._others.append(operation)
+        return self
+
+    def _key_spaces(self) -> set[str]:
+        return {split(key)[0] for key, _ in self._conditions} | {name for name, _ in self._writes}
+
+    def _json(self) -> Json:
+        conditions = [{"key_space": split(key)[0], "compare": {**_encoded(key=split(key)[1]), **compare}}
+                      for key, compare in self._conditions]
+        writes = [{"delete" if value is None else "put": {**key_json(key), **_encoded(value=value)}}
+                  for key, value in self._writes.items()]
+        return {"conditions": conditions, "operations": writes + self._others}
+
+    def _why_failed(self, number: int) -> str:
+        moved = "the group {consumer_group!r} is not at offset {from_offset} in partition {partition} of {topic!r}"
+        return ["a request for the outcome has aborted the id: another try needs another one",
+                *(f"the condition on {key!r} does not hold" for key, _ in self._conditions),
+                *(moved.format(**it["advance"]) for it in self._others if "advance" in it)][number]
