@@ -15,6 +15,7 @@ from tests.harness.s3 import KIB, AccessKey, Content, Gateway
 from tests.sagas.api import Coordinator, saga
 from tests.sagas.tools import Service, base_url
 from tests.streams.installs import library
+from tests.transactions.topics import await_count
 from tests.zookeeper.installs import kazoo
 
 # The node of the clients that stay connected.
@@ -273,6 +274,31 @@ class Transactions(Kind):
                                   "the topic has more than the last day"))
 
 
+class Feeds(Kind):
+    """A commit with a message and an offset, feeds that stay, and each week one that is deleted."""
+
+    def __init__(self, cluster: Cluster, stack: contextlib.ExitStack) -> None:
+        super().__init__(cluster, stack)
+        for words in ("orders", "busy-feed --follow=last-order", "idle-feed --follow=rare"):
+            cluster.run("topic", "create", *words.split())
+
+    def live(self, day: Day) -> None:
+        self.cluster.run("txn", f"--then=put last-order {day.name}", f"--then=produce orders {day.name}",
+                         f"--then=advance {day.name}-billing orders 0 0 {day.number}", user=day.user)
+        if day.number % WEEK == 0:
+            self.cluster.run("topic", "create", f"{day.name}-feed", "--follow=last-order", "--snapshot", user=day.user)
+            await_count(self.cluster, f"{day.name}-feed", 1)
+            self.cluster.run("topic", "delete", f"{day.name}-feed")
+
+    def check_old_clients(self, days: int) -> None:
+        self.cluster.run("put", "rare", "change")
+        await_count(self.cluster, "idle-feed", 1)
+        ends = [
+            self.cluster.read("topic", "describe", it)["partitions"][0]["end_offset"] for it in ("orders", "busy-feed")
+        ]
+        expect(ends == [days, days], f"the orders and their feed end at {ends}")
+
+
 class Queries(Kind):
     """A view, and a client of PostgreSQL that leaves its cursor open. Only a binary with the engine has them."""
 
@@ -308,5 +334,5 @@ class Backups(Kind):
 
 
 IDEMPOTENT = {"enable.idempotence": True, "linger.ms": 0}
-KINDS: tuple[type[Kind], ...] = (Keys, KeySpaces, Znodes, Files, Versions, Sagas, Topics, Transactions, Queries,
+KINDS: tuple[type[Kind], ...] = (Keys, KeySpaces, Znodes, Files, Versions, Sagas, Topics, Transactions, Feeds, Queries,
                                  Backups)

@@ -18,7 +18,7 @@ from tests.compute.tools import postgres_url, psql
 from tests.files.buckets import BY_DEFAULT, BYPASS, Bucket, customer_key, expiry, locked, rule
 from tests.files.disk import INLINE_BYTES_MAX, copies, marks_of_parts
 from tests.hadoop.webhdfs import Status, WebHdfs, expect_exception
-from tests.harness.checks import Failed, eventually, expect
+from tests.harness.checks import Failed, eventually, expect, wait_for
 from tests.harness.cluster import (
     CLIENT_PORT,
     KAFKA_PORT,
@@ -35,6 +35,7 @@ from tests.harness.s3 import ANY_KEY, KIB, MIB, PART_BYTES_MIN, AccessKey, Conte
 from tests.sagas.api import Coordinator, saga
 from tests.sagas.tools import Service, base_url
 from tests.streams.installs import library
+from tests.transactions.topics import await_count
 from tests.zookeeper.installs import kazoo
 
 # May read and write `app/`.
@@ -753,6 +754,61 @@ class Definitions(Kind):
             self.cluster.is_refused("sql", f"DROP VIEW step_{self.steps[0]}", at=node, user=GUEST)
 
 
+class Feeds(Kind):
+    """Commits of a key, a message and a consumer's offset, and a feed of the key, from cluster version 4 on."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster)
+        self.topics: dict[str, list[str]] = {}
+
+    def write(self, step: int) -> None:
+        if not self.topics:
+            if self.cluster.read("cluster", "status")["version"] < 4:
+                return
+            self.cluster.run("topic", "create", "app-orders")
+            self.cluster.run("topic", "create", "app-feed", "--follow=commits/order")
+            self.topics = {"app-orders": [], "app-feed": []}
+        count = len(self.topics["app-orders"])
+        self.cluster.run("txn", f"--id=order-{step}", f"--then=put commits/order {step}",
+                         f"--then=produce app-orders {step}",
+                         f"--then=advance app-billing app-orders 0 {count} {count + 1}", user=APP)
+        self.topics["app-orders"].append(str(step))
+        self.await_change()
+
+    def await_change(self) -> None:
+        self.topics["app-feed"].append(self.topics["app-orders"][-1])
+        await_count(self.cluster, "app-feed", len(self.topics["app-feed"]))
+
+    def compare(self, node: str) -> None:
+        for topic, wanted in self.topics.items():
+            found = self.cluster.run("consume", topic, "--to-end", at=node, user=APP).split()
+            expect(found == wanted, f"{topic} has {found} at {node}, and not {wanted}")
+
+    def check_refusals(self, node: str) -> None:
+        if self.topics:
+            self.cluster.is_refused("txn", "--then=produce app-orders forged", at=node, user=GUEST)
+            self.cluster.is_refused("topic", "stop", "app-feed", at=node, user=APP)
+
+    def expect_stopped(self) -> None:
+        wait_for(
+            "the feed stops", lambda: self.cluster.read("topic", "describe", "app-feed")["feed"]["stopped_because"]
+        )
+        self.cluster.is_refused("topic", "resume", "app-feed")
+
+    def resume(self) -> None:
+        """As docs/guides/feeds.md says for a restored cluster."""
+        self.expect_stopped()
+        self.cluster.run("topic", "resume", "app-feed", "--snapshot")
+        self.await_change()
+
+    def delete(self) -> None:
+        """After a recovery that may have lost their partitions."""
+        self.expect_stopped()
+        for topic in self.topics:
+            eventually(lambda: self.cluster.run("topic", "delete", topic))
+        self.topics = {}
+
+
 class Monitoring(Kind):
     """The cluster's health, and its records of backups from cluster version 3 on."""
 
@@ -791,4 +847,4 @@ class Monitoring(Kind):
 
 
 KINDS: tuple[type[Kind], ...] = (Users, Keys, Orders, Billing, Znodes, Members, Files, Versions, Directories,
-                                 Commits, Sagas, Topics, CompactedTopic, Console, Definitions, Monitoring)
+                                 Commits, Sagas, Topics, CompactedTopic, Feeds, Console, Definitions, Monitoring)

@@ -14,7 +14,7 @@ import pytest
 
 from tests.backups.stores import Store, back_up, destroy, second_synod
 from tests.cluster.lifecycle_clocks import set_all_clocks_wrong, set_each_clock_wrong
-from tests.cluster.lifecycle_data import KEY_SECRET_FILE, KINDS, Files, Members, Monitoring, Sagas, Topics
+from tests.cluster.lifecycle_data import KEY_SECRET_FILE, KINDS, Feeds, Files, Members, Monitoring, Sagas, Topics
 from tests.harness.cargo import SECOND_RELEASE, release
 from tests.harness.checks import TIMEOUT_SECONDS, Failed, eventually, expect, need
 from tests.harness.cluster import EXISTING, MASTER_KEY_FILE, Cluster
@@ -47,6 +47,7 @@ class Lifecycle:
         self.files = next(kind for kind in self.kinds if isinstance(kind, Files))
         self.monitoring = next(kind for kind in self.kinds if isinstance(kind, Monitoring))
         self.topics = next(kind for kind in self.kinds if isinstance(kind, Topics))
+        self.feeds = next(kind for kind in self.kinds if isinstance(kind, Feeds))
         self.names, self.writes = cluster.members, 0
         self.began = time.monotonic()
 
@@ -226,6 +227,7 @@ class Lifecycle:
         self.monitoring.backups.clear()
         eventually(lambda: expect(self.cluster.read("cluster", "clock")["state"] == "restored", "expiry does not wait"))
         self.cluster.run("cluster", "clock", "accept")
+        self.feeds.resume()
         self.check("all disks are lost, and the backup is restored")
         self.add_members(*self.names[1:])
         self.cluster.run("cluster", "apply")
@@ -252,7 +254,7 @@ class Lifecycle:
         self.cluster.run(*recover, "--confirm", f"--drop-keyspaces={','.join(absent)}", "--drop-messages")
         self.start(self.new, survivor)
         for kind in self.kinds:
-            if isinstance(kind, Topics):
+            if isinstance(kind, Topics | Feeds):
                 kind.delete()
         for name in absent:
             self.cluster.run("backup", "restore", "saved", f"--keyspace={name}")

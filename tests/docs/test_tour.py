@@ -35,14 +35,14 @@ await 'Synod continues: 5 nodes'"""
 
 
 def commands() -> list[tuple[str, list[str]]]:
-    """The commands of the tour, each with the lines that it prints. A command continues while a quote is open."""
+    """The commands of the tour, each with the lines that it prints. Open quotes and backslashes continue one."""
     tour = (ROOT / "README.md").read_text().split("## Two-minute tour")[1].split("\n## ")[0]
     found: list[tuple[str, list[str]]] = []
     for block in re.findall(r"```\n(.*?)```", tour, re.DOTALL):
         for line in block.splitlines():
             if line.startswith("$ "):
                 found.append((line.removeprefix("$ "), []))
-            elif found[-1][0].count("'") % 2:
+            elif found[-1][0].count("'") % 2 or found[-1][0].endswith("\\"):
                 found[-1] = (f"{found[-1][0]}\n{line}", [])
             else:
                 found[-1][1].append(line)

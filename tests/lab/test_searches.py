@@ -12,7 +12,7 @@ pytestmark = [pytest.mark.alone, pytest.mark.timeout(1800)]
 FIRST_SEED = 1000
 # The number of seeds for each flag of `synod sim`.
 SEEDS = {"keys": 2000, "transactions": 200, "locks": 500, "users": 200, "zookeeper": 500, "groups": 500, "streams": 500,
-         "busy-groups": 200, "files": 2000}
+         "busy-groups": 200, "files": 2000, "messages": 200}
 
 
 def test_models() -> None:
@@ -30,7 +30,8 @@ def test_whole_searches(budget: Budget) -> None:
 def test_simulation(synod: str, scale: float, directory: pathlib.Path, kind: str) -> None:
     """Thousands of simulated clusters."""
     seeds = f"{FIRST_SEED}..{FIRST_SEED + max(1, round(SEEDS[kind] * scale))}"
-    subprocess.run([synod, "sim", *[f"--{kind}"] * (kind != "keys"), "--seeds", seeds], cwd=directory, check=True)
+    flags = {"keys": [], "messages": ["--transactions", "--messages"]}.get(kind, [f"--{kind}"])
+    subprocess.run([synod, "sim", *flags, "--seeds", seeds], cwd=directory, check=True)
 
 
 def test_core(budget: Budget) -> None:

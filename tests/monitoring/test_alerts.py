@@ -356,6 +356,18 @@ def test_stuck_saga(run: Run) -> Steps:
         yield cluster, prometheus
 
 
+@causes("SynodFeedStalled")
+def test_stopped_feed(run: Run) -> Steps:
+    """A user stops a change feed."""
+    with running(run) as cluster, watching(cluster) as prometheus:
+        cluster.run("topic", "create", "changes", "--follow=k")
+        yield cluster, prometheus
+        cluster.run("topic", "stop", "changes")
+        yield cluster, prometheus
+        cluster.run("topic", "resume", "changes")
+        yield cluster, prometheus
+
+
 @causes("SynodCertificateExpires")
 def test_certificate(run: Run) -> Steps:
     """A node gets a certificate for 13 days."""

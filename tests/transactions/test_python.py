@@ -1,0 +1,118 @@
+"""The Python package: its installation, the guide's order service, retries, logins and failover."""
+
+import contextlib
+import http.server
+import json
+import os
+import shutil
+import subprocess
+import sys
+import threading
+from collections.abc import Iterator
+
+import pytest
+
+from synod import AlreadyCommitted, Client, Commit, ConditionFailed, Refused, Transaction, Unavailable, Unknown
+from tests.files.buckets import Bucket
+from tests.harness.checks import in_parallel, wait_for
+from tests.harness.cluster import ROOT_USER, Cluster
+from tests.harness.installs import run_outside
+from tests.harness.paths import ROOT
+from tests.harness.run import Run
+from tests.sagas.api import send
+from tests.transactions.topics import ALL_PORTS, add_user, client
+
+
+def increment(txn: Transaction) -> int:
+    txn.put("n", str(int(txn.get("n") or 0) + 1))
+    return int(txn.get("n") or 0)
+
+
+@contextlib.contextmanager
+def lossy(cluster: Cluster, losses: list[str]) -> Iterator[Client]:
+    """A client whose next commits lose their `request` or their `response`."""
+    class Relay(http.server.BaseHTTPRequestHandler):
+        def do_POST(self) -> None:
+            body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+            loss = losses.pop(0) if losses and self.path.endswith("commit") else None
+            if loss != "request":
+                status, text = send(f"http://{cluster.addresses()[0]}{self.path}", body, {}, None)
+            if not loss:
+                self.wfile.write(f"HTTP/1.0 {status} -\r\n\r\n{text}".encode())
+
+    with http.server.HTTPServer(("127.0.0.1", 0), Relay) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        yield Client(f"127.0.0.1:{server.server_port}")
+        server.shutdown()
+
+
+@pytest.mark.smoke
+def test_the_order_service_of_the_guide(run: Run) -> None:
+    guide, examples = (ROOT / "docs/guides/python.md").read_text(), ROOT / "docs/examples/orders"
+    assert all((examples / name).read_text() in guide for name in ("service.py", "count.py"))
+    assert len((examples / "service.py").read_text().splitlines()) <= 30
+    package = shutil.copytree(ROOT / "sdk/python", run.directory / "package")
+    run_outside([sys.executable, "-m", "pip", "install", "--quiet", "--target", run.directory / "site", package])
+    assert (run.directory / "site/synod/py.typed").exists()
+    with run.cluster(ports=ALL_PORTS, size=1, has_tls=True) as cluster:
+        cluster.enable_authentication()
+        cluster.run("topic", "create", "orders")
+        cluster.run("put", "stock/bolt", "1")
+        Bucket(cluster.gateway("n1"), "shop").create().put("new/42.pdf", b"invoice")
+        variables = {"PYTHONPATH": str(run.directory / "site"), "SYNOD_ENDPOINTS": cluster.addresses()[0],
+                     "SYNOD_USER": ":".join(ROOT_USER), "SYNOD_CACERT": str(cluster.directory / "ca.pem")}
+        with subprocess.Popen([sys.executable, examples / "service.py"], env=os.environ | variables) as service:
+            try:
+                wait_for("the service listens", lambda: send("http://127.0.0.1:8000/0/nut", {}, {}, None)[0] == 409)
+                statuses = [send(f"http://127.0.0.1:8000/{it}/bolt", {}, {}, None)[0] for it in (41, 42, 42, 43)]
+            finally:
+                service.kill()
+        assert statuses == [400, 201, 200, 409]
+        assert cluster.run("consume", "orders", "--to-end") == "bolt\n"
+        assert cluster.run("txn", "--outcome=order-42") == "committed\n"
+
+
+@pytest.mark.smoke
+def test_unknown_outcomes(run: Run) -> None:
+    losses: list[str] = []
+    with run.etcd_cluster(size=1) as cluster, lossy(cluster, losses) as synod:
+        losses += ["request", "response"]
+        assert synod.run(increment, id="a") == 1 and synod.outcome("a")
+        with pytest.raises(AlreadyCommitted):
+            synod.run(increment, id="a")
+        losses += ["request", "response"]
+        assert synod.commit(Commit().if_value("n", "1").put("n", "2"), id="b").is_repeated
+        losses += ["response"]
+        with pytest.raises(Unknown):
+            synod.run(increment)
+        assert not synod.outcome("c")
+        with pytest.raises(ConditionFailed, match="aborted"):
+            synod.run(increment, id="c")
+        with pytest.raises(ConditionFailed, match="'n'"):
+            synod.run(lambda txn: txn.if_absent("n").put("n", txn.get("other") or ""))
+        with pytest.raises(ZeroDivisionError):
+            synod.run(lambda txn: increment(txn) / 0)
+        with pytest.raises(Refused, match="another commit"):
+            synod.commit(Commit().put("n", "9"), id="b")
+        assert synod.get("n") == b"3"
+
+
+@pytest.mark.smoke
+def test_conflicts_logins_and_failover(run: Run) -> None:
+    with run.cluster(ports=(), has_tls=True) as cluster:
+        synod = client(cluster, user=add_user(cluster, "ann", "readwrite n", "readwrite --prefix synod/commits/"))
+        assert sorted(in_parallel(lambda it: synod.run(increment, id=str(it)), range(40), 8)) == list(range(1, 41))
+        cluster.enable_authentication()
+        with pytest.raises(Refused, match="may not read"):
+            synod.get("secret")
+        with pytest.raises(Refused, match="authentication failed"):
+            client(cluster, user=("ann", "wrong")).get("n")
+        # Ends her tokens.
+        cluster.run("user", "passwd", "ann", "--new-password-file=new-password")
+        for count, name in enumerate(cluster.members, 41):
+            cluster.kill(name)
+            assert synod.run(increment, id=name) == count
+            cluster.start(name)
+        cluster.kill(*cluster.members)
+        with pytest.raises(Unavailable, match="cannot connect"):
+            client(cluster, timeout=0.2).commit(Commit().put("n", "0"))
