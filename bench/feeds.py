@@ -57,8 +57,11 @@ def deliveries(cluster: Cluster, host: str, count: int) -> list[float]:
 
 
 def put_rate(cluster: Cluster, seconds: int) -> float:
-    report = cluster.read("bench", "--workload=puts", f"--clients={CLIENTS}", f"--seconds={seconds}")
-    return float(report["per_second"])
+    # The command fails if it doubts its latencies, which are not used here.
+    ended = cluster.attempt("--output=json", "bench", "--workload=puts", f"--clients={CLIENTS}", f"--seconds={seconds}")
+    result = json.loads(ended.stdout)["result"]
+    expect(not result["failures"], f"puts have failed: {result['failures']}")
+    return float(result["per_second"])
 
 
 def one_round(cluster: Cluster, requests: int, seconds: int) -> Iterator[tuple[str, float]]:

@@ -106,13 +106,15 @@ def test_objects(run: Run) -> None:
         version = shop.put("new/v", b"1")
         shop.request("DELETE", "new/v", versionId=version)
         marker = shop.request("DELETE", "new/old").headers["x-amz-version-id"]
-        found = await_messages(cluster, "uploads", 8)
+        found = await_messages(cluster, "uploads", 9)
         assert [(it.key, it.event["eventName"], it.event["s3"]["object"].get("versionId")) for it in found] == [
             ("new/old", "ObjectCreated:Put", None),
             (name, "ObjectCreated:Put", None),
             (name, "ObjectTagging:Put", None),
             ("new/d/parts", "ObjectCreated:CompleteMultipartUpload", None),
             ("new/d/parts", "ObjectRemoved:Delete", None),
+            # The rename keeps the parent directory with an empty object.
+            ("new/", "ObjectCreated:Put", None),
             ("new/v", "ObjectCreated:Put", version),
             ("new/v", "ObjectRemoved:Delete", version),
             ("new/old", "ObjectRemoved:DeleteMarkerCreated", marker),

@@ -79,7 +79,7 @@ def audit(cluster: Cluster, orders: int, is_final: bool) -> int:
     assert numbers("zk:/sales/", items) == sales
     placed = {(it.headers[0][1] or b"").decode(): int(it.headers[1][1] or 0) for it in found}
     assert len(placed) == len(found) and numbers("order/", range(orders), "orders") == placed
-    assert set(cluster.gateway("n1").names("shop")) == {f"shop/{'invoices' if str(it) in placed else 'new'}/{it}"
+    assert set(cluster.gateway("n1").names("shop")) == {f"{'invoices' if str(it) in placed else 'new'}/{it}"
                                                         for it in range(orders)}
     with consumer(cluster, "counter") as reader:
         offsets = [max(0, it.offset) for it in reader.committed([place("orders", it) for it in range(PARTITIONS)], 60)]
