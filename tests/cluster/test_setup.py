@@ -14,6 +14,7 @@ from tests.harness.machines import CLIENT_PORT, Machine, machines, served_certif
 from tests.harness.network import NETWORK
 from tests.harness.paths import ROOT, TESTS
 from tests.harness.processes import output_of
+from tests.harness.run import Run
 
 USAGE, UNAVAILABLE, INCOMPLETE, CANNOT_START = 2, 3, 4, 6
 
@@ -256,3 +257,19 @@ def test_service(synod: str, directory: pathlib.Path) -> None:
     for file in (service / "init", *(ROOT / "packaging").glob("synod.*")):
         shutil.copy(file, directory)
     output_of([service / "boot", directory, "init", "240"])
+
+
+def test_a_backup_in_a_directory_is_restored_with_new_cas(run: Run) -> None:
+    with run.secure_nodes(size=1, has_builtin_ca=True) as cluster:
+        cluster.set_up()
+        cluster.run("put", "key", "value")
+        cluster.run("backup", "create", "backups")
+        cluster.kill("n1")
+        cluster.wipe("n1", "n1-config")
+        ports = [f"--set={it}" for it in cluster.node_flags("n1", cluster.synod) if "--listen-" in it]
+        restored = cluster.read("backup", "restore", "backups", "--new-cas", "--no-start", "--name=n1", "--data-dir=n1",
+                                "--config-dir=n1-config", f"--address={cluster.host('n1')}", *ports)
+        shutil.copy(restored["ca_file"], cluster.directory)
+        cluster.start("n1")
+        assert cluster.run("get", "key") == "value\n"
+        assert eventually(lambda: cluster.read("member", "invite"))["token"]

@@ -146,7 +146,7 @@ fn root_client(machine: &Machine, global: &Global) -> Result<Cluster, Problem> {
 }
 
 /// The settings in which a new cluster differs from the defaults of `synod start`.
-fn shared_defaults(data_directory: &Path) -> Vec<String> {
+pub(crate) fn shared_defaults(data_directory: &Path) -> Vec<String> {
     let disk = data_directory.ancestors().find_map(|it| rustix::fs::statvfs(it).ok());
     let disk_mib = disk.map_or(u64::MAX, |it| it.f_blocks.saturating_mul(it.f_frsize) >> 20);
     let quota_mib = QUOTA_MIB_MAX.min(disk_mib / DISK_PER_QUOTA);

@@ -4,6 +4,7 @@
 //! 2. The caller restores the data directory, with the users.
 //! 3. [`finish`] does the rest of what `synod init` does. The node writes the CAs back to group 0 at its first start.
 
+use crate::init::shared_defaults;
 use crate::install::{self, PRIVATE_DIRECTORY};
 use crate::launch::launch;
 use crate::{Machine, Summary, incomplete};
@@ -17,6 +18,20 @@ use synod_setup::{CLUSTER_KEY, ClusterRecord, Error, Moment, NameConstraints, Po
 pub struct SavedSetup(ClusterRecord);
 
 impl SavedSetup {
+    /// New CAs and the settings of `synod init`, for a backup that has neither.
+    ///
+    /// # Errors
+    /// No key can be generated.
+    pub fn generate(machine: &Machine) -> Result<Self, Problem> {
+        let (names, settings) = (
+            NameConstraints::of(&[]).map_err(incomplete)?,
+            shared_defaults(machine.data_directory()),
+        );
+        ClusterRecord::generate(names, settings, Moment::now().seconds)
+            .map(Self)
+            .map_err(incomplete)
+    }
+
     /// Reads the records that the cluster had below `setup/`, with their whole keys. Returns `None` if it had no built-in CAs.
     ///
     /// # Errors

@@ -93,7 +93,8 @@ clients can continue their watches with --bump-revision 0:
 const BUMP_DEFAULT: u64 = 1_000_000_000;
 
 /// The flags that have no meaning for a running cluster.
-const OF_NEW_CLUSTER: [&str; 13] = [
+const OF_NEW_CLUSTER: [&str; 14] = [
+    "new_cas",
     "address",
     "set",
     "no_start",
@@ -201,6 +202,10 @@ pub struct Restore {
     /// [default: http://127.0.0.1:2380]
     #[arg(long, value_delimiter = ',', value_name = "URLS")]
     initial_advertise_peer_urls: Vec<String>,
+    /// Set this machine up as `synod init` does, with new CAs. A backup in a directory has none
+    #[arg(long, conflicts_with = "initial_advertise_peer_urls")]
+    new_cas: bool,
+
     /// Consensus protocol of the new cluster, raft or paxos [default: that of the backup, or raft]
     #[arg(long, value_name = "PROTOCOL")]
     consensus: Option<Protocol>,

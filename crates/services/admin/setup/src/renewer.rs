@@ -51,7 +51,7 @@ impl Renewer {
             None => {
                 return Err(Error::Refused(format!(
                     "{} has no certificates: check that the right disk is mounted, or set this machine up with \
-                     `synod init` or `synod join`",
+                     `synod init` or `synod join`. After a restore from a directory, repeat that with --new-cas",
                     pki.path().display()
                 )));
             }

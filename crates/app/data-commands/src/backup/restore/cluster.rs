@@ -1,7 +1,7 @@
 //! Restores a whole cluster: decides on its first member, and sets the machine up or says how to start the node.
 
 use super::secrets::{NewFile, Secrets, write_files_keys};
-use super::{Restore, Restored};
+use super::{Restore, Restored, accounts};
 use crate::backup::lines;
 use crate::backup::location::Location;
 use serde_json::json;
@@ -42,9 +42,13 @@ impl Restore {
         }
         let backup = self.choose(None, BackupDirectory::newest_cluster).await?;
         let secrets = Secrets::of(&backup)?;
-        let Some(setup) =
-            saved_setup(&backup, &secrets)?.filter(|_| self.initial_advertise_peer_urls.is_empty())
-        else {
+        let saved = saved_setup(&backup, &secrets)?
+            .filter(|_| self.initial_advertise_peer_urls.is_empty() && !self.new_cas);
+        if self.new_cas && !accounts(&backup, backup.manifest().first())?.settings().enabled {
+            let text = "--new-cas opens the node to the network, but the backup's cluster had no authentication";
+            return Err(Problem::Refused(text.to_owned()));
+        }
+        if saved.is_none() && !self.new_cas {
             self.refuse_machine_flags()?;
             let keys = self.provide_files_keys(
                 &secrets,
@@ -55,8 +59,9 @@ impl Restore {
                 .await?;
             keys.keep();
             return Ok(self.report(restored, &member, &urls));
-        };
+        }
         let mut machine = self.machine.resolve(self.name.clone(), self.data_dir.clone())?;
+        let setup = saved.map_or_else(|| SavedSetup::generate(&machine), Ok)?;
         (member.name, member.data_directory, member.peer_url) =
             (machine.name().into(), machine.data_directory().into(), machine.peer_url());
         let keys = self.provide_files_keys(&secrets, machine.files_key_file()?)?;
@@ -65,6 +70,9 @@ impl Restore {
             self.restore_backup((backup, &secrets), member, self.policy(), services).await?;
         keys.keep();
         let mut summary = finish(&machine, setup, global).await?;
+        if self.new_cas {
+            summary.advise("The CAs are new, so clients need the new CA file.");
+        }
         summary.add("backup", restored.name);
         summary.add("cluster", restored.cluster.cluster);
         if let Some(file) = &self.files_key_file {
@@ -107,10 +115,13 @@ impl Restore {
     }
 
     fn refuse_machine_flags(&self) -> Result<(), Problem> {
+        if self.new_cas {
+            return Err(Problem::Usage("--new-cas needs a backup of Synod".to_owned()));
+        }
         if self.machine.address.is_none() && self.machine.set.is_empty() {
             return Ok(());
         }
-        let text = "--address and --set need a scheduled backup of a cluster of `synod init`, and exclude --initial-advertise-peer-urls";
+        let text = "--address and --set need --new-cas or a scheduled backup of a cluster of `synod init`, and exclude --initial-advertise-peer-urls";
         Err(Problem::Usage(text.to_owned()))
     }
 
