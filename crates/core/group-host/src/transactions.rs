@@ -39,6 +39,8 @@ use tokio::time::sleep;
 #[derive(Clone, Debug)]
 pub struct Transactions {
     shared: Arc<Shared>,
+    /// Whether requests go to the leader of a group that this node hosts, too.
+    asks_leaders: bool,
 }
 
 #[derive(Debug)]
@@ -57,7 +59,15 @@ impl Transactions {
     pub(crate) fn new(host: HostHandle, locator: Box<dyn GroupLocator>) -> Self {
         let permits = Arc::new(Semaphore::new(TRANSACTIONS_IN_FLIGHT_MAX));
         let (resolutions, remotes) = (IntentResolutions::default(), Remotes::default());
-        Self { shared: Arc::new(Shared { host, locator, permits, resolutions, remotes }) }
+        Self {
+            shared: Arc::new(Shared { host, locator, permits, resolutions, remotes }),
+            asks_leaders: false,
+        }
+    }
+
+    /// For tasks that must not depend on this node's replicas, which may be catching up for minutes.
+    fn at_leaders(&self) -> Self {
+        Self { asks_leaders: true, ..self.clone() }
     }
 
     fn host(&self) -> &HostHandle {
@@ -106,7 +116,7 @@ impl Transactions {
     /// Some may still be open.
     pub async fn drain(&self, group: GroupId) -> Result<(), Failure> {
         let drain = |config, seed, now| synod_transaction::drain(config, seed, now, group);
-        resolved(self.run(None, drain).await)
+        resolved(self.at_leaders().run(None, drain).await)
     }
 
     /// Keeps commits over several groups out of these, and ends their open ones: see [`synod_transaction::pause`].
@@ -115,7 +125,7 @@ impl Transactions {
     /// The node is stopping.
     pub async fn pause(&self, groups: Vec<GroupId>) -> Result<Pause, Failure> {
         let pause = |config, seed, now| synod_transaction::pause(config, seed, now, groups);
-        self.run(None, pause).await.ok_or(STOPPED)
+        self.at_leaders().run(None, pause).await.ok_or(STOPPED)
     }
 
     /// Ends a pause, and returns the drained groups in which it has lasted.
@@ -124,7 +134,7 @@ impl Transactions {
     /// The node is stopping.
     pub async fn resume(&self, pause: Pause) -> Result<Vec<GroupId>, Failure> {
         let resume = |config, seed, now| synod_transaction::resume(config, seed, now, pause);
-        self.run(None, resume).await.ok_or(STOPPED)
+        self.at_leaders().run(None, resume).await.ok_or(STOPPED)
     }
 
     /// Removes what transactions leave in a group, while this node leads it. Runs as long as the node hosts the group.

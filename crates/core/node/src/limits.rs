@@ -132,6 +132,9 @@ pub const QUESTION_BYTES_MAX: usize = 8 * synod_catalog::GROUPS_MAX + 256;
 /// another member's within the 5 s that a pause may last.
 pub const PIN_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// How long a backup waits for this node's replica before it asks other members. Commits pause meanwhile.
+pub const PIN_OWN_TIMEOUT: Duration = Duration::from_millis(400);
+
 /// How often a backup pauses commits before it goes on without the key spaces that it could not pin. An election spoils
 /// one or two attempts.
 pub const PIN_ATTEMPTS_MAX: u32 = 4;

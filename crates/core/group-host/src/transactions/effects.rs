@@ -5,7 +5,7 @@ use crate::handle::HostHandle;
 use std::pin::Pin;
 use synod_access::{Context, Failure, Refused};
 use synod_catalog::{GroupRecord, GroupState};
-use synod_consensus::GroupId;
+use synod_consensus::{GroupId, StoreId};
 use synod_mvcc::Command;
 use synod_transaction::{Answer, Effect, Lost, Query, Rejection, Request, Response};
 use tracing::warn;
@@ -17,7 +17,10 @@ pub(super) type Pending<T = Answer> = Pin<Box<dyn Future<Output = T> + Send>>;
 /// when this returns.
 pub(super) fn begin_anywhere(transactions: &Transactions, effect: Effect) -> Pending {
     let Effect { tag, group, request } = effect;
-    let response = match transactions.host().hosted(group) {
+    let response: Pending<Response> = match transactions.host().hosted(group) {
+        Ok(hosted) if transactions.asks_leaders && group != GroupId::DEFAULT => {
+            Box::pin(ask_leader(transactions.clone(), (group, hosted.leader()), request))
+        }
         Ok(_) => begin(transactions.host(), group, request),
         Err(_) => Box::pin(ask_elsewhere(transactions.clone(), group, request)),
     };
@@ -61,9 +64,25 @@ async fn answer(host: HostHandle, group: GroupId, query: Query) -> Option<Respon
     answered.inspect_err(|error| warn!(%group, "cannot read for a transaction: {error}")).ok()
 }
 
+/// Uses the local replica if the leader has certainly not taken the request.
+async fn ask_leader(
+    transactions: Transactions,
+    (group, leader): (GroupId, Option<StoreId>),
+    request: Request,
+) -> Response {
+    let other = leader.filter(|it| *it != transactions.host().config().store);
+    match transactions.ask_hosts(Vec::from_iter(other), group, &request).await {
+        Response::Lost(Lost::Refused) => begin(transactions.host(), group, request).await,
+        response => response,
+    }
+}
+
 async fn ask_elsewhere(transactions: Transactions, group: GroupId, request: Request) -> Response {
     match is_deleted(transactions.host(), group).await {
-        Some(false) => transactions.ask_host(group, request).await,
+        Some(false) => {
+            let hosts = transactions.shared.locator.hosts_of(group, transactions.host().status());
+            transactions.ask_hosts(hosts, group, &request).await
+        }
         Some(true) => Response::Lost(Lost::Rejected(Rejection::NoSuchGroup)),
         None => Response::Lost(Lost::Refused),
     }

@@ -138,10 +138,15 @@ async fn read_all(mut from: impl AsyncRead + Unpin, take: impl Fn(u64, Bytes)) -
 }
 
 impl Transactions {
-    /// Has a request carried out by a host of its group.
-    pub(super) async fn ask_host(self, group: GroupId, request: Request) -> Response {
+    /// Has a request carried out by one of these hosts of its group.
+    pub(super) async fn ask_hosts(
+        &self,
+        hosts: Vec<StoreId>,
+        group: GroupId,
+        request: &Request,
+    ) -> Response {
         let request = request.encode(group);
-        let mut hosts = Hosts::new(self.shared.locator.hosts_of(group, self.host().status()));
+        let mut hosts = Hosts::new(hosts);
         let (mut next, mut sent) = (hosts.first(), Sent::CertainlyNot);
         while let Some(host) = next {
             sent = match self.remote(host).await.and_then(|remote| remote.ask(request.clone())) {

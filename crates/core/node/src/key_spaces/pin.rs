@@ -11,9 +11,10 @@ use super::META;
 use super::export::accounts_in;
 use crate::error::UnknownService;
 use crate::handle::NodeHandle;
-use crate::limits::{PIN_ATTEMPTS_MAX, PIN_RETRY_DELAY, PIN_TIMEOUT};
+use crate::limits::{PIN_ATTEMPTS_MAX, PIN_OWN_TIMEOUT, PIN_RETRY_DELAY, PIN_TIMEOUT};
 use crate::members::unreadable;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 use synod_access::{
     Backend, BackupSource, Failure, KeySpaceSettings, PinnedCluster, PinnedKeySpace, PinnedService,
     PinnedState, Refused,
@@ -184,14 +185,16 @@ impl NodeHandle {
         Ok(Pins { keys: keys.remove(&GroupId::DEFAULT), placed, services })
     }
 
-    /// Prefers this node's replicas.
+    /// Prefers this node's replicas, unless they lag.
     async fn pin_anywhere(
         &self,
         mut groups: BTreeSet<GroupId>,
     ) -> BTreeMap<GroupId, Box<dyn PinnedState>> {
-        let own = self.pin_own(groups.clone()).await;
+        let mut own = self.pin_own_within(groups.clone(), PIN_OWN_TIMEOUT).await;
         groups.retain(|group| !own.contains_key(group));
-        let mut pinned = self.pin_elsewhere(groups).await;
+        let mut pinned = self.pin_elsewhere(groups.clone()).await;
+        groups.retain(|group| !pinned.contains_key(group));
+        own.extend(self.pin_own(groups).await);
         for (group, state) in own {
             pinned.insert(group, Box::new(state));
         }
@@ -203,11 +206,19 @@ impl NodeHandle {
         &self,
         groups: impl IntoIterator<Item = GroupId>,
     ) -> BTreeMap<GroupId, Reader> {
+        self.pin_own_within(groups, PIN_TIMEOUT).await
+    }
+
+    async fn pin_own_within(
+        &self,
+        groups: impl IntoIterator<Item = GroupId>,
+        limit: Duration,
+    ) -> BTreeMap<GroupId, Reader> {
         let serves = |it: &GroupId| self.host().status().group(*it).is_some_and(|it| it.serves());
         let confirm = |group| {
             let node = self.clone();
             async move {
-                let state = timeout(PIN_TIMEOUT, node.confirmed_state(group)).await.ok()?.ok()?;
+                let state = timeout(limit, node.confirmed_state(group)).await.ok()?.ok()?;
                 Some((group, state))
             }
         };

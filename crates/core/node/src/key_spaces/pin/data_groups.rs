@@ -20,7 +20,7 @@ impl NodeHandle {
         group: GroupId,
         data: BTreeSet<GroupId>,
     ) -> Option<Pinned> {
-        let first = self.pin_in_order(group, data.clone()).await?;
+        let first = self.pin_in_order(group, data).await?;
         let prefix = service.data_groups().and_then(|it| it.pauses);
         let Some(prefix) = prefix.filter(|_| self.cluster_version() >= ClusterVersion::V4) else {
             return Some(first);
@@ -29,7 +29,8 @@ impl NodeHandle {
             return Some(first);
         }
         let pause = self.begin_pause(group, prefix).await;
-        let second = self.pin_in_order(group, data).await;
+        // A group that has just failed must not prolong the pause again.
+        let second = self.pin_in_order(group, first.1.into_keys().collect()).await;
         let (has_lasted, second) = (self.end_pause(group, pause).await, second?);
         // A full disk refuses the pause, but also the changes.
         (has_lasted || self.is_unchanged(group, &second.0).await).then_some(second)
