@@ -1,6 +1,8 @@
 """Change feeds: their messages, rights and limits. `test_orders.py` runs them while nodes are killed."""
 
 import json
+import pathlib
+import shutil
 import urllib.parse
 
 import pytest
@@ -120,9 +122,13 @@ def test_objects(run: Run) -> None:
             ("new/old", "ObjectRemoved:DeleteMarkerCreated", marker),
         ]
         assert found[1].event["s3"]["object"] == {
-            "key": urllib.parse.quote_plus(name, "/"), "size": 5, "sequencer": f"{found[1].revision:016X}",
+            "key": urllib.parse.quote_plus(name, "/"), "size": 5, "sequencer": f"{found[1].revision:024X}",
             "eTag": json.loads(shop.request("HEAD", name).headers["etag"])}
         assert [it.value is None for it in await_messages(cluster, "names", 2)] == [False, True]
+        cluster.run("topic", "stop", "uploads")
+        cluster.run("topic", "resume", "uploads", "--snapshot")
+        sequencers = [it.event["s3"]["object"]["sequencer"] for it in await_messages(cluster, "uploads", 11)]
+        assert min(sequencers[9:]) > max(sequencers[:9])
 
 
 @pytest.mark.smoke
@@ -201,6 +207,21 @@ def test_the_source_keeps_its_history_up_to_the_limit(run: Run) -> None:
         )
         wait_for("the finding ends", lambda: "patient" not in cluster.attempt("cluster", "health").stdout)
         expect_refusal(cluster, "without a gap", "topic", "resume", "hasty")
+
+
+def test_a_full_disk_can_be_compacted(run: Run) -> None:
+    """Another program fills the disk, so that neither the feed nor a user who stops it can write."""
+    with run.nodes(size=1) as cluster:
+        cluster.start_on_small_disks()
+        cluster.run("topic", "create", "keys", "--follow=k")
+        put(cluster, "k")
+        disk = pathlib.Path(f"/proc/{cluster.processes['n1'].pid}/cwd/n1")
+        (disk / "filler").write_bytes(bytes(shutil.disk_usage(disk).free - (16 << 20)))
+        wait_for("puts are refused", lambda: cluster.attempt("put", "other", "v").returncode)
+        revision = cluster.read("del", "k")["revision"]
+        eventually(lambda: expect(compact(cluster, revision)[0] == 200, "the feed holds the history"), 60)
+        (disk / "filler").unlink()
+        await_stop(cluster, "keys", "changes that it had not read")
 
 
 def test_a_key_space_on_other_members(run: Run) -> None:

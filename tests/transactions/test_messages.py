@@ -1,9 +1,12 @@
 """Messages and consumer offsets in commits."""
 
+import contextlib
+
 import pytest
 
-from synod import Commit, ConditionFailed, Refused
+from synod import Client, Commit, ConditionFailed, Refused, Unavailable, Unknown
 from tests.harness.checks import in_parallel
+from tests.harness.cluster import CLIENT_PORT
 from tests.harness.run import Run
 from tests.streams.installs import library
 from tests.transactions.topics import (
@@ -130,3 +133,35 @@ def test_many_clients_take_turns_on_one_partition(run: Run) -> None:
         assert [it.value for it in messages(cluster, "orders")] == [
             it.value for it in await_messages(cluster, "keys", 1280)
         ]
+
+
+def test_a_commit_whose_node_dies_is_found_and_not_overtaken(run: Run) -> None:
+    """The node that was asked dies while 24 commits run, so that some are decided, but not yet appended."""
+    with run.cluster(ports=("kafka",)) as cluster, client(cluster) as synod:
+        for attempt in range(6):
+            topic, victim = f"orders-{attempt}", min(set(cluster.members) - {cluster.leader()})
+            cluster.run("topic", "create", topic, "--partitions=24")
+            producer = library("confluent_kafka").Producer({"bootstrap.servers": cluster.brokers(), "log_level": 0,
+                                                            "linger.ms": 0, "enable.idempotence": True})
+            producer.list_topics(topic, 60)
+            asked = Client(f"{cluster.host(victim)}:{CLIENT_PORT}", timeout=0.1)
+
+            def write(partition: int) -> int:
+                with contextlib.suppress(Unknown, Unavailable):
+                    for number in range(1, 1000):
+                        asked.commit(Commit().put(f"{topic}/{partition}", str(number))
+                                     .produce(topic, str(number), partition=partition))
+                        if number == 5:
+                            cluster.processes[victim].kill()
+                seen = int(synod.get(f"{topic}/{partition}") or 0)
+                producer.produce(topic, "later", partition=partition)
+                return seen
+
+            seen = in_parallel(write, range(24), 24)
+            assert producer.flush(60) == 0
+            found = messages(cluster, topic)
+            for partition, count in enumerate(seen):
+                values = [it.value for it in found if it.partition == partition]
+                assert values[:count] == [str(it + 1) for it in range(count)]
+            cluster.kill(victim)
+            cluster.start(victim)

@@ -5,6 +5,7 @@ import http.server
 import json
 import os
 import shutil
+import ssl
 import subprocess
 import sys
 import threading
@@ -107,6 +108,10 @@ def test_conflicts_logins_and_failover(run: Run) -> None:
             synod.get("secret")
         with pytest.raises(Refused, match="authentication failed"):
             client(cluster, user=("ann", "wrong")).get("n")
+        with pytest.raises(Refused, match="needs a login"):
+            client(cluster, user=None).get("n")
+        with pytest.raises(Refused, match="the cluster's CA"):
+            client(cluster, tls=ssl.create_default_context()).get("n")
         # Ends her tokens.
         cluster.run("user", "passwd", "ann", "--new-password-file=new-password")
         for count, name in enumerate(cluster.members, 41):

@@ -15,7 +15,7 @@ committed: dict[int, int] = {}
 
 def count(txn: synod.Transaction, item: str, partition: int, offset: int) -> None:
     txn.put(f"sold/{item}", str(int(txn.get(f"sold/{item}") or 0) + 1))
-    txn.advance("counter", "orders", partition, committed.get(partition, 0), offset + 1)
+    txn.advance("counter", "orders", partition, committed[partition], offset + 1)
 
 
 consumer.subscribe(["orders"])
@@ -23,9 +23,14 @@ while True:
     if not (message := consumer.poll(1)) or message.error():
         continue
     partition, offset = message.partition(), message.offset()
-    while committed.get(partition, 0) <= offset:
+    while True:
+        if committed.get(partition) != offset:
+            committed[partition] = max(0, consumer.committed([kafka.TopicPartition("orders", partition)])[0].offset)
+        if committed[partition] > offset:
+            break
         try:
             cluster.run(lambda txn: count(txn, message.value().decode(), partition, offset))
             committed[partition] = offset + 1
+            break
         except (synod.ConditionFailed, synod.Unknown, synod.Unavailable):
-            committed[partition] = max(0, consumer.committed([kafka.TopicPartition("orders", partition)])[0].offset)
+            del committed[partition]

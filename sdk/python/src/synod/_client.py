@@ -58,6 +58,10 @@ class Client:
         if not urls or timeout <= 0:
             raise ValueError("a client needs an endpoint, and a timeout above 0")
         logins = {**(key_space_users or {}), **({"": user} if user else {})}
+        if any(isinstance(it, str) or len(it) != 2 for it in logins.values()):
+            raise TypeError("a user is a pair of a name and a password")
+        if tls is not None and not isinstance(tls, ssl.SSLContext):
+            raise TypeError("tls is an SSLContext, such as ssl.create_default_context(cafile=FILE)")
         self._gateway = Gateway([Endpoint(url, tls) for url in urls], logins, timeout)
         self._digests, self._timeout = list(znode_digests), timeout
 

@@ -25,6 +25,9 @@ BACKOFF_SECONDS_MIN, BACKOFF_SECONDS_MAX = 0.004, 0.5
 IDLE_CONNECTIONS_MAX = 32
 # gRPC's codes.
 UNAVAILABLE, UNAUTHENTICATED = 14, 16
+# Texts of the server, and what they mean here.
+HINTS = {"etcdserver: user name is empty": "the cluster needs a login: give `user` or SYNOD_USER",
+         "with `synod txn` by --keyspace-user": "in `key_space_users`"}
 
 
 def attempts(deadline: float) -> Iterator[None]:
@@ -94,6 +97,8 @@ class Endpoint:
             answer.get("message", f"{self.url} responds with {response.status}: {text[:200]!r}"),
             answer.get("code"),
         )
+        for text_of_commands, own in HINTS.items():
+            why = why.replace(text_of_commands, own)
         outcome = response.getheader("Grpc-Metadata-Synod-Outcome", "refused" if 400 <= response.status < 500 else "")
         if outcome != "refused":
             raise Unknown(why)
@@ -125,6 +130,7 @@ class Gateway:
         """Retries what was certainly not done, and if it `repeats` also what may have been."""
         doubt: Unknown | None = None
         last: Error = Unavailable("there was no time for an attempt")
+        untrusted = set()
         for _ in attempts(deadline):
             at = self.current
             try:
@@ -134,6 +140,10 @@ class Gateway:
                 doubt = error if isinstance(error, Unknown) and name != "read" else doubt
                 if doubt and not repeats:
                     raise
+                if isinstance(error.__cause__, ssl.SSLCertVerificationError):
+                    untrusted.add(at)
+                if len(untrusted) == len(self.endpoints) and not doubt:
+                    raise Refused(f"{error}; give the cluster's CA in `tls` or SYNOD_CACERT") from error
             except Refused as error:
                 if doubt:
                     raise Unknown(

@@ -109,7 +109,15 @@ impl StartFlags {
 }
 
 fn warn_of_readers(topic: &str, source: &str) -> Report {
-    let source = if source.is_empty() { "all keys".into() } else { readable(source.as_bytes()) };
+    if source.contains('*') {
+        eprintln!("synod: a source is a prefix, so its * stands for itself");
+    }
+    let shown = readable(source.as_bytes());
+    let source = match source {
+        "" => "all keys".into(),
+        _ if source.starts_with("s3://") || source.starts_with("zk:/") => shown,
+        _ => format!("the keys that begin with {shown}"),
+    };
     eprintln!(
         "synod: every reader of {topic} sees the changes of {source}, even without a right to that source"
     );

@@ -167,6 +167,7 @@ pub(crate) fn is_selector(name: &str) -> bool {
 
 fn refusal(head: &Head, selector: &str) -> Error {
     match unsupported::operation(head, selector) {
+        Some(name) if selector == "notification" => Error::unsupported(format_args!("the operation {name} (`synod topic create --follow` publishes events)")),
         Some(name) => Error::unsupported(format_args!("the operation {name}")),
         None if head.bucket.is_empty() => Code::MethodNotAllowed.because(
             "The path names no bucket. If the bucket is in the host name, start the nodes with --s3-domains.",

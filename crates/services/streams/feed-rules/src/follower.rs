@@ -209,6 +209,7 @@ impl Follower {
             source: &self.source,
             state,
             topic: &self.topic.name,
+            epoch: self.position.epoch,
             is_snapshot,
             is_compacted,
             now_ms,

@@ -17,6 +17,8 @@ pub(crate) struct Reporter<'a> {
     pub(crate) source: &'a Source,
     pub(crate) state: &'a Reader,
     pub(crate) topic: &'a str,
+    /// A restored bucket numbers its revisions anew, and its feed then has a later epoch.
+    pub(crate) epoch: u64,
     pub(crate) is_snapshot: bool,
     pub(crate) is_compacted: bool,
     pub(crate) now_ms: i64,
@@ -79,7 +81,8 @@ impl Reporter<'_> {
 
     /// Amazon S3's "event message structure". Records do not say who has written them, but parsers require those fields.
     fn notification(&self, event: &ObjectEvent, revision: Revision) -> Bytes {
-        let (bucket, sequencer) = (event.name.bucket(), format!("{:016X}", revision.0));
+        let (bucket, sequencer) =
+            (event.name.bucket(), format!("{:08X}{:016X}", self.epoch, revision.0));
         let key = utf8_percent_encode(event.name.key(), ESCAPED).to_string().replace(' ', "+");
         let mut object = json!({ "key": key, "sequencer": sequencer });
         if let Some(it) = &event.object {

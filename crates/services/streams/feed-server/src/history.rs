@@ -69,10 +69,17 @@ impl Feeds {
             (Err(_), State::Behind(_)) => feed.state,
             (Err(_), _) => State::Behind(clock.now_ms()),
         };
-        if state != feed.state {
-            _ = timeout(SERVICE_WAIT, self.set_state(topic, feed, state)).await;
+        let is_behind = matches!(state, State::Behind(_));
+        if state == feed.state && !is_behind {
+            return true;
         }
-        !matches!(state, State::Behind(_))
+        // On a disk that is too full for this record, no user could stop the feed either, and only the compaction frees space.
+        let stored = timeout(
+            SERVICE_WAIT,
+            self.streams.replace_feed(&self.node, topic, Feed { state, ..feed.clone() }),
+        )
+        .await;
+        !is_behind || stored == Ok(Err(Failure::Refused(Refused::DiskFull)))
     }
 
     /// Completes once the positions in all data groups have passed `revision`.

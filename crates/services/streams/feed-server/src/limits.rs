@@ -27,6 +27,9 @@ pub(crate) const SAVE_INTERVAL: Duration = Duration::from_secs(10);
 /// The pause after a step that has failed.
 pub(crate) const RETRY_DELAY: Duration = Duration::from_millis(100);
 
+/// The pause doubles up to this while runners fail at once, as on a full disk.
+pub(crate) const RETRY_DELAY_MAX: Duration = Duration::from_secs(3);
+
 /// A runner that is at most so many revisions behind finds them in memory, and needs no thread for the disk.
 pub(crate) const RECENT_REVISIONS_MAX: u64 = 256;
 

@@ -2,7 +2,8 @@
 
 use crate::Feeds;
 use crate::limits::{
-    CHECK_INTERVAL, LINGER_MAX, PAUSE_PER_RUNNER, RECENT_REVISIONS_MAX, RETRY_DELAY, SAVE_INTERVAL,
+    CHECK_INTERVAL, LINGER_MAX, PAUSE_PER_RUNNER, RECENT_REVISIONS_MAX, RETRY_DELAY,
+    RETRY_DELAY_MAX, SAVE_INTERVAL,
 };
 use crate::rights::{Users, interruption};
 use std::convert::Infallible;
@@ -16,11 +17,12 @@ use synod_kafka_rules::topics::Topic;
 use synod_mvcc::{Author, CommitProtocol, Reader};
 use synod_transaction::Outcome;
 use tokio::time::{Instant, sleep, timeout};
-use tracing::{debug, info};
+use tracing::debug;
 
 /// Writes one feed to one data group.
 pub(crate) struct Runner<'a> {
     feeds: &'a Feeds,
+    topic: Arc<Topic>,
     group: GroupId,
     /// The node's own access to the source.
     source: Access,
@@ -63,6 +65,7 @@ impl Feeds {
             (self.node.in_group(feed.start.group), self.users(&topic.name, feed).await?);
         let runner = Runner {
             feeds: self,
+            topic: Arc::clone(topic),
             group,
             source,
             users,
@@ -75,13 +78,19 @@ impl Feeds {
 
     /// Runs until it is dropped.
     pub(crate) async fn follow(self: Arc<Self>, topic: Arc<Topic>, feed: Feed, group: GroupId) {
+        let mut delay = RETRY_DELAY;
         loop {
-            let Err(why) =
-                async { self.runner(&topic, &feed, group).await?.follow(&topic).await }.await;
+            let began = Instant::now();
+            let Err(why) = async { self.runner(&topic, &feed, group).await?.follow().await }.await;
             if let Some(stop) = self.confirmed_stop(&topic, &feed, group, why).await {
                 self.set_state(&topic, &feed, State::Stopped(stop)).await;
             }
-            sleep(RETRY_DELAY).await;
+            delay = if began.elapsed() > CHECK_INTERVAL {
+                RETRY_DELAY
+            } else {
+                (2 * delay).min(RETRY_DELAY_MAX)
+            };
+            sleep(delay).await;
         }
     }
 
@@ -110,10 +119,10 @@ impl Feeds {
 
     /// A caller that fails finds the same cause again.
     pub(crate) async fn set_state(&self, topic: &Topic, feed: &Feed, state: State) {
-        let replaced =
-            self.streams.replace_feed(&self.node, topic, Feed { state, ..feed.clone() }).await;
-        if let (Ok(true), State::Stopped(why)) = (replaced, state) {
-            info!(topic = topic.name, "a feed has stopped: {why}");
+        if let Err(failure) =
+            self.streams.replace_feed(&self.node, topic, Feed { state, ..feed.clone() }).await
+        {
+            debug!(topic = topic.name, "cannot store the state of a feed now: {failure}");
         }
     }
 }
@@ -123,7 +132,7 @@ impl Runner<'_> {
         self.source.reader_now().map_err(interruption)
     }
 
-    async fn follow(mut self, topic: &Topic) -> Result<Infallible, Interruption> {
+    async fn follow(mut self) -> Result<Infallible, Interruption> {
         let mut changed = self.source.revision_changed().map_err(interruption)?;
         let (mut saved, mut checked) = (Instant::now(), Instant::now());
         loop {
@@ -139,7 +148,7 @@ impl Runner<'_> {
             if !is_caught_up {
                 continue;
             }
-            self.feeds.caught_up().entry((topic.id, self.group)).and_modify(|it| *it = began);
+            self.feeds.caught_up().entry((self.topic.id, self.group)).and_modify(|it| *it = began);
             let pause = self.pause(has_written.then(|| began.elapsed()))?;
             // Timers cannot wait for less.
             if pause >= Duration::from_millis(1) {
@@ -188,6 +197,14 @@ impl Runner<'_> {
 
     async fn write(&self, Step { part, messages, .. }: Step) -> Result<(), Interruption> {
         self.users.require(self.follower.source()).await?;
+        let topics = self.feeds.streams.topics().map_err(interruption)?;
+        if topics
+            .by_id(self.topic.id)
+            .and_then(|it| it.feed.as_ref())
+            .is_none_or(|it| it.stop().is_some())
+        {
+            return Err(Interruption::retry("the feed has ended"));
+        }
         if messages > 0 && !self.source.has_space_for_appends(self.group) {
             return Err(Interruption::retry("the topic has no space"));
         }

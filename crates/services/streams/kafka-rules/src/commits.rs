@@ -95,7 +95,9 @@ pub fn advancing(
 ) -> Result<(Part, Vec<u32>), Error> {
     let (mut part, mut numbers) = (Part::default(), Vec::new());
     for (at, it) in advances.iter().enumerate() {
-        let (id, _) = topics.existing(&it.topic)?.existing_partition(it.partition.into())?;
+        let topic = topics.existing(&it.topic)?;
+        part.preconditions.extend(topic.exists());
+        let (id, _) = topic.existing_partition(it.partition.into())?;
         it.check(&advances[..at])?;
         let committed =
             Committed { offset: it.to, leader_epoch: -1, metadata: String::new(), time_ms: now_ms };

@@ -71,7 +71,9 @@ impl fmt::Display for Stop {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Requested => "a user has stopped it",
-            Self::Denied => "its user lacks the right to read the source or to write the topic",
+            Self::Denied => {
+                "its user lacks the right to read the source or to write the topic, or was deleted"
+            }
             Self::Overdue => "it was behind for longer than the source keeps its history",
             Self::Compacted => "changes that it had not read are compacted",
             Self::Replaced => {

@@ -29,6 +29,10 @@ impl Space {
 
     /// Returns whether the command's conditions held.
     fn apply(&mut self, command: &Command) -> bool {
+        !matches!(self.try_apply(command).unwrap(), Reply::Txn(reply) if !reply.succeeded)
+    }
+
+    fn try_apply(&mut self, command: &Command) -> Result<Reply, synod_mvcc::Refusal> {
         let (index, payload) = (self.0.applied().next(), command.encode());
         let entry = Entry {
             index,
@@ -37,7 +41,7 @@ impl Space {
             kind: EntryKind::Command,
             payload,
         };
-        !matches!(self.0.apply(&entry).unwrap().unwrap().result.unwrap(), Reply::Txn(reply) if !reply.succeeded)
+        self.0.apply(&entry).unwrap().unwrap().result
     }
 
     fn topics(&self) -> Topics {
@@ -296,4 +300,29 @@ fn the_records_of_compressed_batches_are_checked() {
         assert_eq!(code(hidden), Some(ErrorCode::INVALID_TIMESTAMP), "{codec:?}");
     }
     assert!(!batches::is_compressed(&built(&[1], Codec::None)));
+}
+
+#[test]
+fn a_node_that_lags_advances_no_offset_of_a_deleted_topic() {
+    use crate::commits::{Advance, advancing};
+    use synod_mvcc::{Commit, Refusal, TransactionCommand};
+    let mut space = Space::new();
+    let first = space.create("a", 1, 1, &[]);
+    let advance = |space: &Space| {
+        let advance = Advance {
+            group: "g".into(),
+            topic: "a".into(),
+            partition: 0,
+            from: 0,
+            to: 1,
+            condition: 1,
+        };
+        let (part, _) = advancing(&space.0.reader(), &space.topics(), &[advance], 0).unwrap();
+        Command::from(TransactionCommand::Commit(Commit { part, ..Commit::default() }))
+    };
+    let stale = advance(&space);
+    space.apply(&space.topics().delete(&first));
+    space.create("a", 2, 1, &[]);
+    assert_eq!(space.try_apply(&stale), Err(Refusal::PreconditionFailed));
+    assert!(space.apply(&advance(&space)));
 }

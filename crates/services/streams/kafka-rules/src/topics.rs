@@ -12,7 +12,9 @@ use std::sync::Arc;
 use synod_codec::{DecodeError, Reader as Fields, Writer};
 use synod_consensus::GroupId;
 use synod_kafka_wire::ErrorCode;
-use synod_mvcc::{Command, KeyValue, ReadError, Reader};
+use synod_mvcc::{
+    Command, Compare, CompareOperator, CompareTarget, KeyRange, KeyValue, ReadError, Reader,
+};
 use synod_partitions::{PartitionId, TopicId};
 
 const PREFIX: &str = "t/";
@@ -82,6 +84,17 @@ impl Topic {
     pub fn partition_of(&self, key: &[u8]) -> (PartitionId, GroupId) {
         let count = self.partitions.len().try_into().expect("the partitions are limited");
         self.partition(synod_kafka_wire::partition_of(key, count)).expect("it is below the count")
+    }
+
+    /// Compares that hold while its name belongs to this topic: its record begins with the id.
+    pub(crate) fn exists(&self) -> [Compare; 2] {
+        [(CompareOperator::Greater, &[][..]), (CompareOperator::Less, &[u8::MAX; 8])].map(
+            |(operator, rest)| {
+                let target =
+                    CompareTarget::Value([&[RECORD_VERSION], &self.id.0[..], rest].concat().into());
+                Compare { range: KeyRange::single(key(self)), operator, target }
+            },
+        )
     }
 
     fn encode(&self) -> Bytes {

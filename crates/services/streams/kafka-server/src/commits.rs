@@ -1,14 +1,55 @@
-//! The shares of messages and consumer offsets in a commit over several groups.
+//! Messages and consumer offsets in commits over several groups.
 
 use crate::errors::{no_space, of_topics};
-use crate::{Streams, random};
+use crate::limits::{COMMIT_WAIT, COMMIT_WAIT_PAUSE, ELECTION_POLL_INTERVAL};
+use crate::{Streams, lock, random};
+use std::collections::{BTreeMap, BTreeSet};
 use synod_access::{Access, Share};
 use synod_auth::{GroupUse, Need, TopicUse};
+use synod_consensus::GroupId;
 use synod_kafka_rules::Error;
 use synod_kafka_rules::commits::{Advance, Produce, advancing, appending};
 use synod_kafka_rules::topics::unknown_topic;
+use synod_mvcc::{Messages, Reader};
+use synod_partitions::PartitionId;
+use tokio::time::{Instant, sleep, timeout_at};
+
+/// Whether a commit has prepared a batch for the partition.
+pub(crate) fn has_commit(state: &Reader, id: PartitionId) -> bool {
+    state.intents() > 0 && state.intent(&Messages::lock_of(id)).is_ok_and(|it| it.is_some())
+}
 
 impl Streams {
+    /// A commit is acknowledged before its messages are appended. A client that knows of it must not read an earlier end of these
+    /// partitions, or append before those messages.
+    pub(crate) async fn finish_commits(&self, places: &[(PartitionId, GroupId)]) {
+        let (node, mut states) = (|group| self.0.meta.in_group(group), BTreeMap::new());
+        let pending = move |&(id, group)| {
+            has_commit(
+                states.entry(group).or_insert_with(|| node(group).reader_now()).as_ref().ok()?,
+                id,
+            )
+            .then_some(group)
+        };
+        let groups: BTreeSet<GroupId> = places.iter().filter_map(pending).collect();
+        let has_failed =
+            || lock(&self.0.commit_wait_failed).is_some_and(|it| it.elapsed() < COMMIT_WAIT_PAUSE);
+        if groups.is_empty() || (has_failed() && self.leader(GroupId::DEFAULT).is_none()) {
+            return;
+        }
+        let deadline = Instant::now() + COMMIT_WAIT;
+        for group in groups {
+            let finish = async {
+                while node(group).linearize_commits().await.is_err() {
+                    sleep(ELECTION_POLL_INTERVAL).await;
+                }
+            };
+            if timeout_at(deadline, finish).await.is_err() {
+                *lock(&self.0.commit_wait_failed) = Some(Instant::now());
+            }
+        }
+    }
+
     /// The rights that a commit needs for these messages and offsets.
     #[must_use]
     pub fn needs(messages: &[Produce], advances: &[Advance]) -> Vec<Need> {

@@ -1,9 +1,7 @@
 //! Fetch: returns committed batches from the local replica, and waits if there are none.
 
 use crate::Call;
-use crate::limits::{
-    APPEND_BYTES_MAX, COMMIT_WAIT, CROWDED_FETCH_BYTES_MAX, FETCH_BYTES_MAX, FETCH_WAIT_MAX,
-};
+use crate::limits::{APPEND_BYTES_MAX, CROWDED_FETCH_BYTES_MAX, FETCH_BYTES_MAX, FETCH_WAIT_MAX};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +12,7 @@ use synod_kafka_wire::fetch::{
     AbortedTransaction, FetchRequest, FetchResponse, FetchableTopicResponse, PartitionData,
 };
 use synod_memory::Reservation;
-use synod_mvcc::{DatedBatch, Fatal, Messages, Reader};
+use synod_mvcc::{DatedBatch, Fatal, Reader};
 use synod_partitions::{Partition, PartitionId};
 use tokio::time::{Instant, timeout_at};
 use tracing::{error, info};
@@ -76,7 +74,9 @@ pub(crate) async fn fetch(call: &Call, request: FetchRequest) -> FetchResponse {
         Duration::from_millis(request.max_wait_ms.try_into().unwrap_or(0)).min(FETCH_WAIT_MAX);
     let (deadline, wanted) = (Instant::now() + wait, resolve(call, &request).await);
     let bytes_max = size(request.max_bytes).min(FETCH_BYTES_MAX);
-    finish_commits(call, &wanted).await;
+    call.streams
+        .finish_commits(&Vec::from_iter(wanted.iter().filter_map(|it| it.place.ok())))
+        .await;
     let places = wanted.iter().filter_map(|wanted| wanted.place.ok());
     let waiter = call.streams.0.wakeups.waiter(&call.streams.0.meta, places);
     let mut is_woken = false;
@@ -92,29 +92,6 @@ pub(crate) async fn fetch(call: &Call, request: FetchRequest) -> FetchResponse {
         is_woken = bytes == 0;
     };
     respond(call, request, &wanted, fetched.partitions).await
-}
-
-/// A commit is acknowledged before its messages are appended. A consumer that has seen its keys must not be told of an earlier end.
-async fn finish_commits(call: &Call, wanted: &[Wanted]) {
-    let node = |group| call.streams.0.meta.in_group(group);
-    let mut states = BTreeMap::new();
-    let pending = |wanted: &Wanted| {
-        let (id, group) = wanted.place.ok()?;
-        let with_intents = || node(group).reader_now().ok().filter(|it| it.intents() > 0);
-        states
-            .entry(group)
-            .or_insert_with(with_intents)
-            .as_ref()?
-            .intent(&Messages::lock_of(id))
-            .ok()?
-            .map(|_| group)
-    };
-    let groups: BTreeSet<GroupId> = wanted.iter().filter_map(pending).collect();
-    drop(states);
-    let deadline = Instant::now() + COMMIT_WAIT;
-    for group in groups {
-        _ = timeout_at(deadline, node(group).linearize_commits()).await;
-    }
 }
 
 fn size(bytes: i32) -> usize {

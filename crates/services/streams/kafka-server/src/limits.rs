@@ -131,6 +131,9 @@ pub(crate) const TRANSACTIONAL_ID_SWEEP_INTERVAL: Duration = Duration::from_secs
 /// The transactional ids that are read at a time.
 pub(crate) const TRANSACTIONAL_IDS_PAGE_MAX: u64 = 256;
 
-/// How long a fetch tries to learn whether a commit has appended to its partitions: an election. Then it returns what they have, so
-/// that consumers do not depend on the default key space.
+/// How long a request tries to learn whether a commit has appended to its partitions: an election. Then it goes on without, so that
+/// Kafka's clients do not depend on the default key space.
 pub(crate) const COMMIT_WAIT: Duration = Duration::from_secs(2);
+
+/// After such a wait has failed, requests skip it for this long, unless the default key space has a leader again.
+pub(crate) const COMMIT_WAIT_PAUSE: Duration = Duration::from_secs(30);

@@ -1,6 +1,7 @@
 //! `ListOffsets` and `OffsetForLeaderEpoch`.
 
 use crate::Call;
+use crate::commits::has_commit;
 use crate::errors::not_leader;
 use crate::fetch::READ_COMMITTED;
 use std::collections::BTreeMap;
@@ -74,11 +75,14 @@ async fn find(
 ) -> Result<Option<(i64, i64)>, Error> {
     let access = call.access.in_group(group);
     if let Entry::Vacant(state) = states.entry(group) {
-        let confirmed =
-            access.linearize_commits().await.and_then(|()| access.as_node().reader_now());
+        let confirmed = access.linearize().await.and_then(|()| access.as_node().reader_now());
         state.insert(confirmed.ok());
     }
-    let state = states[&group].clone().ok_or_else(not_leader)?;
+    let mut state = states[&group].clone().ok_or_else(not_leader)?;
+    if timestamp != EARLIEST && has_commit(&state, id) {
+        call.streams.finish_commits(&[(id, group)]).await;
+        state = access.as_node().reader_now().map_err(|_| not_leader())?;
+    }
     Call::require(&access, name, TopicUse::See).await?;
     let partition = state.partition(id)?;
     let end =

@@ -90,6 +90,7 @@ async fn queue(
     let (partition, group) = call.partition(topic, data.index)?;
     let topic = topic.clone()?;
     call.streams.require_existing(partition, group).await?;
+    call.streams.finish_commits(&[(partition, group)]).await;
     let batch = accept(call, &topic, data.records.unwrap_or_default()).await?;
     if batch.is_zstd() && call.header.version < ZSTD_FROM {
         return Err(Error::new(

@@ -53,6 +53,8 @@ pub(crate) struct Shared {
     pub(crate) groups: Mailbox,
     pub(crate) wakeups: Wakeups,
     pub(crate) turns: Turns,
+    /// When a request last gave up waiting for a commit.
+    pub(crate) commit_wait_failed: Mutex<Option<Instant>>,
     pub(crate) growth: Growth,
     pub(crate) producers: crate::producers::Producers,
     pub(crate) refusals: Mutex<crate::refusals::Logged>,
@@ -103,6 +105,7 @@ impl Streams {
             groups: Mailbox::default(),
             wakeups: Wakeups::default(),
             turns: Turns::default(),
+            commit_wait_failed: Mutex::default(),
             growth: Growth::default(),
             topics_confirmed_ms: 0.into(),
             compacted_bytes: 0.into(),
@@ -192,7 +195,7 @@ impl Streams {
         Ok(self.records()?.brokers)
     }
 
-    fn leader(&self, group: GroupId) -> Option<StoreId> {
+    pub(crate) fn leader(&self, group: GroupId) -> Option<StoreId> {
         self.0.meta.in_group(group).leadership().leader.map(StoreId)
     }
 

@@ -113,12 +113,11 @@ impl Streams {
         let decide = |_: &Reader| {
             let topics = self.topics()?;
             Ok(match topics.by_id(before.id) {
-                Some(now) if now.feed.as_ref() == Some(&feed) => Done(true),
                 Some(now) if now.feed == before.feed => Propose(
                     topics.store(&Topic { feed: Some(feed.clone()), ..Topic::clone(now) }),
                     true,
                 ),
-                _ => Done(false),
+                now => Done(now.is_some_and(|it| it.feed.as_ref() == Some(&feed))),
             })
         };
         let user = user.in_group(self.running_service()?.group());

@@ -49,7 +49,7 @@ impl Client {
 
     /// Reports the condition that has failed, or else all that held.
     fn record_conditions(&self, request: &pb::CommitRequest, failed: Option<u32>) {
-        for (number, condition) in (0..).zip(&request.conditions) {
+        for (number, condition) in (1..).zip(&request.conditions) {
             if let Some(compare) = &condition.compare
                 && failed.is_none_or(|failed| failed == number)
             {

@@ -62,6 +62,7 @@ async fn trim(
     let (access, failed) =
         (call.access.in_group(group).about(format!("topic={name}")), |it| of_partition(&it));
     access.linearize().await.map_err(failed)?;
+    call.streams.finish_commits(&[(id, group)]).await;
     let end = access.as_node().reader_now().map_err(failed)?.partition(id)?.end;
     if !(END..=end).contains(&offset) {
         return Err(Error::new(

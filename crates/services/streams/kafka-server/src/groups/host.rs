@@ -252,7 +252,11 @@ async fn sweep(streams: &Streams, node: &Access, unchanged_since: Revision) -> R
         let command = sweep.step(&state, &|id| topics.by_id(id).is_some())?;
         drop(state);
         match command {
-            Some(command) => _ = write(node, &command).await?,
+            Some(command) => match node.propose_after_commits(&[], &command).await {
+                // Commits keep changing these offsets. The next sweep tries again.
+                Ok(_) | Err(Failure::Refused(Refused::TooManyRequests)) => {}
+                Err(failure) => return Err(failure.into()),
+            },
             None => yield_now().await,
         }
     }
