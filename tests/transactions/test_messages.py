@@ -1,11 +1,13 @@
 """Messages and consumer offsets in commits."""
 
 import contextlib
+import os
 
 import pytest
 
 from synod import Client, Commit, ConditionFailed, Refused, Unavailable, Unknown
-from tests.harness.checks import in_parallel
+from tests.harness.cargo import THIRD_RELEASE, release
+from tests.harness.checks import eventually, in_parallel
 from tests.harness.cluster import CLIENT_PORT
 from tests.harness.run import Run
 from tests.streams.installs import library
@@ -165,3 +167,25 @@ def test_a_commit_whose_node_dies_is_found_and_not_overtaken(run: Run) -> None:
                 assert values[:count] == [str(it + 1) for it in range(count)]
             cluster.kill(victim)
             cluster.start(victim)
+
+
+def test_beside_released_nodes(run: Run) -> None:
+    """Messages and feeds wait for cluster version 4. Backups already pause the data groups that released nodes lead."""
+    old = os.path.abspath(release(THIRD_RELEASE))
+    with run.nodes(ports=("kafka",)) as cluster:
+        for name in cluster.members:
+            cluster.launch(name, old)
+        cluster.await_ready(*cluster.members)
+        cluster.run("topic", "create", "orders", "--partitions=3")
+        commit, feed = ("txn", "--then=put a 1", "--then=produce orders 1"), ("topic", "create", "keys", "--follow=a")
+        for name in cluster.members:
+            cluster.is_refused(*commit, at=name)
+            cluster.stop(name)
+            cluster.start(name)
+            for words in (commit, feed):
+                expect_refusal(cluster, "synod cluster upgrade", *words, at=name)
+            eventually(lambda: cluster.run("backup", "create", "backups", at=name))
+        eventually(lambda: cluster.run("cluster", "upgrade"))
+        eventually(lambda: cluster.run(*feed, "--snapshot"))
+        eventually(lambda: cluster.run(*commit, "--id=1"))
+        assert [it.value for it in messages(cluster, "orders") + await_messages(cluster, "keys", 1)] == ["1", "1"]
