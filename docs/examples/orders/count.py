@@ -1,6 +1,7 @@
 """Counts each order exactly once, however many copies of this program run, and whenever they are killed."""
 
 import sys
+import time
 
 import confluent_kafka as kafka
 
@@ -24,13 +25,14 @@ while True:
         continue
     partition, offset = message.partition(), message.offset()
     while True:
-        if committed.get(partition) != offset:
-            committed[partition] = max(0, consumer.committed([kafka.TopicPartition("orders", partition)])[0].offset)
-        if committed[partition] > offset:
-            break
         try:
-            cluster.run(lambda txn: count(txn, message.value().decode(), partition, offset))
-            committed[partition] = offset + 1
+            if committed.get(partition) != offset:
+                committed[partition] = max(0, consumer.committed([kafka.TopicPartition("orders", partition)])[0].offset)
+            if committed[partition] <= offset:
+                cluster.run(lambda txn: count(txn, message.value().decode(), partition, offset))
+                committed[partition] = offset + 1
             break
-        except (synod.ConditionFailed, synod.Unknown, synod.Unavailable):
-            del committed[partition]
+        except (synod.ConditionFailed, synod.Unknown, synod.Unavailable, kafka.KafkaException) as error:
+            print("retrying:", error, file=sys.stderr)
+            committed.pop(partition, None)
+            time.sleep(0.1)
