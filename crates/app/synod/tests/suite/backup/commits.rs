@@ -13,7 +13,6 @@ use synod_api::synod::transactions::v1::transactions_client::TransactionsClient;
 use synod_api::synod::transactions::v1::{CommitRequest, File, Operation, Put, RenameFile};
 use synod_consensus::GroupId;
 use synod_node::recovery::StoppedMember;
-use synod_testkit::address;
 use tokio::runtime::Runtime;
 
 const CLIENTS: usize = 4;
@@ -140,7 +139,7 @@ fn backups_have_whole_commits_and_a_recovery_ends_the_open_ones() {
         json(&at(&cluster, node, &["backup", "create", &directory]));
         taken.push((directory, acknowledged));
     }
-    let copy = Team { name: "copy", port: address::free().port() };
+    let copy = Team { name: "copy", port: Team::free_port() };
     let acknowledged = advance(&progress);
     json(&teams[0].at(&cluster, 0, &["backup", "create", &backups]));
     json(&at(&cluster, 0, &["backup", "create", &backups, "--keyspace", "billing"]));

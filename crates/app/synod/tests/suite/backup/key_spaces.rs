@@ -6,7 +6,6 @@ use crate::common::teams::{Team, add_member, assert_ends, at};
 use crate::common::until_some;
 use serde_json::json;
 use std::path::Path;
-use synod_testkit::address;
 
 const TEAM_ROOT: [&str; 2] = ["--user", "root:of-orders"];
 
@@ -77,7 +76,7 @@ fn a_key_space_is_restored_into_a_running_cluster_but_never_over_another() {
             5,
             "has this port",
         );
-        let copy = Team { name: "copy", port: address::free().port() };
+        let copy = Team { name: "copy", port: Team::free_port() };
         let port = copy.port.to_string();
         // The new key space goes to the node with the fewest, so one of these nodes only passes it on.
         json(&at(&cluster, 1, &[&restore[..], &["--as", "copy", "--port", &port]].concat()));
@@ -105,7 +104,7 @@ fn a_restore_from_a_damaged_part_leaves_nothing_behind() {
     let chunk = std::fs::read_dir(Path::new(&backups).join("part-chunks")).unwrap().next();
     let chunk = chunk.unwrap().unwrap().path();
     std::fs::write(&chunk, "damage").unwrap();
-    let port = address::free().port().to_string();
+    let port = Team::free_port().to_string();
     let one =
         ["backup", "restore", &backups, "--keyspace", "orders", "--as", "copy", "--port", &port];
     assert_ends(&at(&cluster, 0, &one), 5, chunk.to_str().unwrap());

@@ -6,7 +6,6 @@ use crate::common::command::{json, synod};
 use crate::common::teams::{Team, add_member, assert_ends, at};
 use crate::common::until_some;
 use serde_json::Value;
-use synod_testkit::address;
 
 /// Starts a node without the other members on its command line.
 fn start_alone(cluster: &mut Cluster, node: usize) {
@@ -103,7 +102,7 @@ fn a_key_space_works_without_a_learner_and_is_recovered_from_it() {
     assert_eq!(orders.owner(&cluster, learner, &[]), "orders");
     cluster.nodes[learner].kill();
     json(&orders.at(&cluster, 0, &["put", "owner", "written alone"]));
-    let port = address::free().port().to_string();
+    let port = Team::free_port().to_string();
     let create =
         || at(&cluster, 0, &["keyspace", "create", "later", "--port", &port]).status.success();
     until_some("a key space without the learner", || create().then_some(()));

@@ -4,7 +4,9 @@ use super::cluster::Cluster;
 use super::command::{json, synod};
 use super::until_some;
 use serde_json::Value;
+use std::net::TcpListener;
 use std::process::Output;
+use std::sync::atomic::{AtomicU16, Ordering};
 use synod_testkit::address;
 
 /// A key space.
@@ -15,9 +17,17 @@ pub struct Team {
 }
 
 impl Team {
+    /// A port for a key space, which must be free on the hosts of all members. The system gives their other ports from a higher range.
+    pub(crate) fn free_port() -> u16 {
+        static NEXT: AtomicU16 = AtomicU16::new(6_100);
+        let mut ports = std::iter::repeat_with(|| NEXT.fetch_add(1, Ordering::Relaxed));
+        let host = address::free().ip();
+        ports.find(|port| TcpListener::bind((host, *port)).is_ok()).unwrap()
+    }
+
     /// Creates it through the first node, and writes its name to its key `owner`.
     pub fn create(cluster: &Cluster, name: &'static str, flags: &[&str]) -> Self {
-        let team = Self { name, port: address::free().port() };
+        let team = Self { name, port: Self::free_port() };
         let create = ["keyspace", "create", name, "--port", &team.port.to_string()];
         json(&at(cluster, 0, &[&create[..], flags].concat()));
         until_some("the first write", || {
