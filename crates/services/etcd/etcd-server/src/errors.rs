@@ -137,6 +137,7 @@ mod tests {
             Error::NameTooLong,
             Error::UsersNeedUpgrade,
             Error::KeySpaceOnly,
+            Error::HistoryNeeded,
             // etcd's, which has another name there.
             Error::VerifyOnly,
         ]
