@@ -11,6 +11,8 @@ from typing import TypeVar
 # Only ends programs that hang.
 TIMEOUT_SECONDS = 300
 POLL_SECONDS = 0.2
+# Most attempts start a client, which takes processor time from the nodes. So a long wait makes fewer of them.
+SLOW_POLL_SECONDS = 1
 
 T = TypeVar("T")
 R = TypeVar("R")
@@ -28,6 +30,19 @@ class Missing(BaseException):
     """This machine lacks a tool or a permission. The test is skipped, or fails if `CI` is set."""
 
 
+class Clock:
+    """The seconds of a test, without those of installs and builds."""
+
+    def __init__(self) -> None:
+        self.untimed_seconds = 0.0
+
+    def now(self) -> float:
+        return time.monotonic() - self.untimed_seconds
+
+
+CLOCK = Clock()
+
+
 def expect(condition: bool, what: str) -> None:
     if not condition:
         raise Failed(what)
@@ -35,14 +50,14 @@ def expect(condition: bool, what: str) -> None:
 
 def eventually(attempt: Callable[[], T], seconds: float = TIMEOUT_SECONDS / 3) -> T:
     """Retries an attempt until it no longer raises `Failed`."""
-    deadline = time.monotonic() + seconds
+    began = CLOCK.now()
     while True:
         try:
             return attempt()
         except Failed:
-            if time.monotonic() > deadline:
+            if (waited := CLOCK.now() - began) > seconds:
                 raise
-            time.sleep(POLL_SECONDS)
+            time.sleep(min(max(POLL_SECONDS, waited / 10), SLOW_POLL_SECONDS))
 
 
 def wait_for(what: str, probe: Callable[[], object]) -> None:

@@ -10,11 +10,12 @@ import signal
 import site
 import subprocess
 import sys
+import time
 import zlib
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
-from tests.harness.checks import need
+from tests.harness.checks import CLOCK, need
 from tests.harness.network import start_outside
 from tests.harness.processes import Command
 
@@ -24,11 +25,12 @@ INSTALL_SECONDS_MAX = 2 * 3600
 
 @contextlib.contextmanager
 def untimed() -> Iterator[None]:
-    """Stops the test's timeout, which a first download or build would exceed."""
-    timer = signal.setitimer(signal.ITIMER_REAL, 0)
+    """Stops the timeouts of the test and of `eventually`, which a first download or build would exceed."""
+    timer, began = signal.setitimer(signal.ITIMER_REAL, 0), time.monotonic()
     try:
         yield
     finally:
+        CLOCK.untimed_seconds += time.monotonic() - began
         # Another thread may have stopped it first.
         if timer[0]:
             signal.setitimer(signal.ITIMER_REAL, *timer)
