@@ -21,7 +21,7 @@ from collections.abc import Callable, Generator
 from tests.backups.stores import proxied, status
 from tests.files.test_repair import damage
 from tests.harness.checks import eventually, expect, need, wait_for
-from tests.harness.cluster import BUCKET, CLIENT_PORT, DISK_BYTES, PEER_PORT, SAGAS_ON_LOOPBACK, Cluster
+from tests.harness.cluster import BUCKET, CLIENT_PORT, DISK_BYTES, PEER_PORT, RESERVE_BYTES, SAGAS_ON_LOOPBACK, Cluster
 from tests.harness.processes import started
 from tests.harness.run import Run
 from tests.harness.s3 import KIB, MIB, Content
@@ -198,10 +198,13 @@ def test_full_disk(run: Run) -> Steps:
         with watching(cluster) as prometheus:
             yield cluster, prometheus
             disk = pathlib.Path(f"/proc/{cluster.processes['n3'].pid}/cwd/n3")
+            free_bytes = shutil.disk_usage(disk).free
             with open(disk / "filler", "wb") as filler:
-                os.posix_fallocate(filler.fileno(), 0, shutil.disk_usage(disk).free - DISK_BYTES * 9 // 100)
-            eventually(lambda: expect(cluster.stores()["n3"]["condition"] == "full", "n3 is not full"))
-            cluster.gateway("n1").store(f"{BUCKET}/missed", Content("missed", 200 * KIB))
+                # Below the reserve for files, but above the last one, at which all members would refuse the file.
+                os.posix_fallocate(filler.fileno(), 0, free_bytes - RESERVE_BYTES * 3 // 4)
+                eventually(lambda: expect(cluster.stores()["n3"]["condition"] == "full", "n3 is not full"))
+                cluster.gateway("n1").store(f"{BUCKET}/missed", Content("missed", 200 * KIB))
+                os.posix_fallocate(filler.fileno(), 0, free_bytes - DISK_BYTES * 9 // 100)
             yield cluster, prometheus
             (disk / "filler").unlink()
             yield cluster, prometheus

@@ -75,8 +75,9 @@ def test_million(run: Run) -> None:
         same({it.key: it.value for it in wanted}, newest)
         eventually(lambda: cluster.run("cluster", "health"))
         names = list(cluster.members)
-        eventually(lambda: expect(sum(metric(cluster, it, "synod_streams_compacted_bytes") for it in names) > 50 * KEYS,
-                                  "the metric lacks compacted messages"))
+        # Each node reports the largest of the groups that it leads.
+        eventually(lambda: expect(max(metric(cluster, it, "synod_streams_compacted_bytes") for it in names)
+                                  > 50 * KEYS // 3, "the metric lacks compacted messages"))
         for name in names:
             cluster.stop(name)
         for name in names:

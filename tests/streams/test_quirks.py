@@ -11,7 +11,7 @@ from tests.harness.run import Run
 from tests.streams.installs import library
 from tests.streams.nodes import streams_cluster
 from tests.streams.test_basics import for_each
-from tests.streams.test_topics import HOUR_MS, OFFSET_OUT_OF_RANGE, admin, append, bounds, only_result
+from tests.streams.test_topics import HOUR_MS, NOT_LEADER, OFFSET_OUT_OF_RANGE, admin, append, bounds, only_result
 from tests.streams.wire import (
     EARLIEST,
     LIST_OFFSETS,
@@ -30,8 +30,6 @@ from tests.streams.wire import (
     pack,
     produce_body,
 )
-
-NOT_LEADER = 6
 
 
 def same(found: object, wanted: object) -> None:

@@ -21,7 +21,7 @@ from tests.streams.wire import EARLIEST, Connection, batch, create_topic, leader
 
 HOUR_MS = 3_600_000
 LARGEST_BATCH = 8 << 20
-OFFSET_OUT_OF_RANGE, UNKNOWN_TOPIC, LEADER_NOT_AVAILABLE = 1, 3, 5
+OFFSET_OUT_OF_RANGE, UNKNOWN_TOPIC, LEADER_NOT_AVAILABLE, NOT_LEADER = 1, 3, 5, 6
 # Half of it is several times the interval at which leaders apply it.
 RETENTION_SECONDS = 12
 
@@ -41,10 +41,21 @@ def bounds(brokers: str, topic: str) -> tuple[int, int]:
 
 
 def append(brokers: str, topic: str, batches: list[bytes]) -> None:
-    with leader(brokers, topic) as connection:
-        for it in batches:
-            error, _ = connection.produce(topic, it)
-            expect(error == 0, f"producing to {topic} has error {error}")
+    """For a partition's only producer. After a change of leader, the end tells whether the last batch has arrived."""
+    # The end of the partition before each batch that was sent.
+    ends: list[int] = []
+
+    def resume() -> None:
+        with leader(brokers, topic) as connection:
+            if ends and connection.offset(topic) == ends[-1]:
+                ends.pop()
+            for it in batches[len(ends):]:
+                ends.append(connection.offset(topic))
+                error, _ = connection.produce(topic, it)
+                assert error in (0, NOT_LEADER), f"producing to {topic} has error {error}"
+                expect(error == 0, f"{topic} has lost its leader")
+
+    eventually(resume)
 
 
 def test_retention(run: Run) -> None:

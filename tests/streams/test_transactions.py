@@ -86,7 +86,8 @@ def test_copies_once(run: Run, name: str) -> None:
             else:
                 programs[-1].close()
             write()
-            eventually(lambda: has_copied(sent))
+            # kafkajs tries the dead node again for each message.
+            eventually(lambda: has_copied(sent), TIMEOUT_SECONDS)
             if victim:
                 cluster.start(victim)
         run.say(f"it was started {len(programs)} times")
