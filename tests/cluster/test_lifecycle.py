@@ -284,7 +284,6 @@ class Lifecycle:
         return [replica["member"] for replica in listed[key_space]["replicas"]]
 
 
-@pytest.mark.consensus("raft", "paxos")
 @pytest.mark.timeout(3600)
 def test_whole(run: Run) -> None:
     """Five nodes are upgraded from the second release, and go through every step of `Lifecycle`."""

@@ -22,6 +22,7 @@ import pytest
 from tests.compute.tools import add_user, expect_refusal, sql, store
 from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect
 from tests.harness.cluster import BUCKET, CLIENT_PORT, REFUSED, Cluster
+from tests.harness.processes import processor_seconds
 from tests.harness.run import Run
 
 pytestmark = pytest.mark.engine
@@ -31,6 +32,8 @@ WORDS = b"b\na\nb\n"
 NO, INTERRUPTED = 1, 130
 # Its sum takes longer than any scenario.
 ENDLESS = f"SELECT sum(value % 7 + n) AS total FROM range(1000000000000000), '{ROOT}/numbers.csv'"
+# The processor time of a job that is to be found and interrupted.
+SLOW_SECONDS = 4
 # Tells that it runs, and waits for the file $1.
 MAPPER = """\
 touch "$1.$$.started"
@@ -130,6 +133,21 @@ def job_leader(cluster: Cluster) -> str:
     return eventually(find)
 
 
+def slow_count(cluster: Cluster) -> tuple[int, str]:
+    """A number of rows, and a query that counts them for some seconds, however fast the machine and the build are."""
+    def used_seconds() -> float:
+        return sum(map(processor_seconds, cluster.processes.values()))
+
+    rows = 500_000
+    while True:
+        query = f"SELECT n, count(*) AS c FROM range({rows}), '{ROOT}/numbers.csv' WHERE (value + n) % 2 = 0 GROUP BY n"
+        before = used_seconds()
+        sql(cluster, query)
+        if used_seconds() - before > SLOW_SECONDS:
+            return rows, query
+        rows *= 2
+
+
 def test_job_survival(run: Run) -> None:
     """A job ends although its client is killed, then the leader; or although all nodes restart."""
     with run.cluster() as cluster:
@@ -146,8 +164,7 @@ def test_job_survival(run: Run) -> None:
         cluster.start(leader)
 
         run.say("COPY")
-        rows = run.scaled(300_000_000, 50_000_000)
-        query = f"SELECT n, count(*) AS c FROM range({rows}), '{ROOT}/numbers.csv' WHERE (value + n) % 2 = 0 GROUP BY n"
+        rows, query = slow_count(cluster)
         with client(cluster, "sql", f"COPY ({query}) TO '{ROOT}/counts.csv'"):
             copy, leader = running_job(cluster), job_leader(cluster)
         cluster.kill(leader)

@@ -137,6 +137,8 @@ def expect_names(cluster: Cluster, names: Sequence[str]) -> None:
     eventually(is_clean)
 
 
+# An unoptimized engine takes too long for more.
+@pytest.mark.scale(0.005)
 def test_words(run: Run) -> None:
     """Word count over 1 GiB, plain and compressed, has Hadoop's parts and counters."""
     with run.cluster() as cluster:

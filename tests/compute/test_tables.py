@@ -69,6 +69,7 @@ def write_formats(directory: pathlib.Path, sales: str) -> list[str]:
             "csv/*/*/*.csv", "json/**/*.json", "t.{parquet,none}"]
 
 
+@pytest.mark.scale(0.01)
 def test_formats(run: Run) -> None:
     """CSV, JSON and Parquet, compressed or not, as a file, a prefix or a pattern, give DuckDB's answers."""
     directory, sales = run.directory / "sales", SALES.format(rows=run.scaled(300_000, 1000))

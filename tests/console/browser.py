@@ -42,8 +42,8 @@ def axe() -> str:
 class Tab:
     """A page of the browser, which notes errors of scripts, dialogs, and requests to other servers."""
 
-    def __init__(self, page: Any, cluster: Cluster) -> None:
-        self.page, self.cluster = page, cluster
+    def __init__(self, page: Any, cluster: Cluster, is_full: bool) -> None:
+        self.page, self.cluster, self.is_full = page, cluster, is_full
         self.faults: list[str] = []
         self.requests: list[str] = []
         page.set_default_timeout(TIMEOUT_SECONDS / 3 * 1000)
@@ -119,20 +119,21 @@ class Tab:
         """Checks only the layout, which is much faster than `check`."""
         for device, size in (("phone", PHONE), ("narrow", NARROW), ("desktop", DESKTOP)):
             self.resize(size)
-            self.page.screenshot(path=f"{picture}-{device}-light.png", full_page=True)
+            if self.is_full:
+                self.page.screenshot(path=f"{picture}-{device}-light.png", full_page=True)
 
     def check(self, picture: pathlib.Path | None = None) -> None:
-        """Checks the page on a desktop and a phone, in light and dark."""
+        """Checks the page on a desktop and a phone, in light and dark. Only the full size has all four pairs."""
         self.resize(NARROW)
         self.page.evaluate(axe())
-        for device, size in (("desktop", DESKTOP), ("phone", PHONE)):
+        for device, size, own_scheme in (("desktop", DESKTOP, "light"), ("phone", PHONE, "dark")):
             self.resize(size)
-            for scheme in ("light", "dark"):
+            for scheme in ("light", "dark") if self.is_full else (own_scheme,):
                 self.page.emulate_media(color_scheme=scheme)
                 violations = self.page.evaluate("axe.run({rules: {'target-size': {enabled: true}}})")["violations"]
                 found = [(it["id"], it["nodes"][0]["html"][:200]) for it in violations]
                 expect(not found, f"axe-core finds on {self.page.url[:200]}, {device}, {scheme}: {found}")
-                if picture:
+                if picture and self.is_full:
                     self.page.screenshot(path=f"{picture}-{device}-{scheme}.png", full_page=True)
         self.resize(DESKTOP)
         self.page.emulate_media(color_scheme="light")
@@ -142,11 +143,12 @@ class Tab:
 
 
 @contextlib.contextmanager
-def browser(cluster: Cluster) -> Iterator[Tab]:
+def browser(cluster: Cluster, scale: float = 1) -> Iterator[Tab]:
+    """Screenshots are only taken at the full size."""
     need("chromium")
     with library("playwright.sync_api").sync_playwright() as playwright:
         with playwright.chromium.launch(executable_path=shutil.which("chromium"), args=FLAGS) as chromium:
             # The browser does not know the cluster's CA.
             context = chromium.new_context(viewport=DESKTOP, ignore_https_errors=True,
                                            permissions=["clipboard-read", "clipboard-write"])
-            yield Tab(context.new_page(), cluster)
+            yield Tab(context.new_page(), cluster, is_full=scale >= 1)

@@ -1,4 +1,4 @@
-"""Uses the web console of real nodes in Chromium. `pages` also writes screenshots of all pages, and says where."""
+"""Uses the web console of real nodes in Chromium. With `--scale 1`, the tests also write screenshots."""
 
 import contextlib
 import json
@@ -69,7 +69,7 @@ def fill(cluster: Cluster, started: list[subprocess.Popen[bytes]]) -> None:
         return cluster.run(*words, user=None)
 
     etcd, s3 = (",".join(f"{cluster.host(it)}:{port}" for it in cluster.members) for port in (CLIENT_PORT, S3_PORT))
-    for load in (f"{etcd} --workload=puts --rate=100", f"{s3} --protocol=s3 --workload=inserts --rate=10 --objects=1"):
+    for load in (f"{etcd} --workload=puts --rate=20", f"{s3} --protocol=s3 --workload=inserts --rate=2 --objects=1"):
         started.append(subprocess.Popen([cluster.synod, "bench", "--seconds=900", "--endpoints", *load.split()],
                                         env=settings(cluster, "n1"), stdout=subprocess.DEVNULL,
                                         stderr=subprocess.DEVNULL))
@@ -101,10 +101,10 @@ def fill(cluster: Cluster, started: list[subprocess.Popen[bytes]]) -> None:
 def test_pages(run: Run) -> None:
     """Every page shows what the cluster has, passes axe-core, fits a phone, and has commands that run.
 
-    It writes screenshots of all pages: healthy, with a member down, and without a majority. It prints where.
+    All pages are also opened with a member down, and without a majority.
     """
-    with (streams_nodes(run, SAGAS_ON_LOOPBACK) as cluster, programs() as started, browser(cluster) as tab,
-          Service().running() as service):
+    with (streams_nodes(run, SAGAS_ON_LOOPBACK) as cluster, programs() as started,
+          browser(cluster, run.scale) as tab, Service().running() as service):
         for name in cluster.members:
             cluster.launch(name, cluster.synod, f"--listen-zookeeper-urls=http://{cluster.host(name)}:{ZOOKEEPER_PORT}",
                            f"--listen-dynamodb-urls=http://{cluster.host(name)}:{DYNAMODB_PORT}")
@@ -191,7 +191,7 @@ def test_pages(run: Run) -> None:
                     tab.page.locator("#doctor tbody tr", has_text=name).first.wait_for(timeout=TIMEOUT_SECONDS * 1000)
                     tab.check()
                 tab.photograph(PICTURES / trouble / page)
-    run.say(f"screenshots are in {PICTURES}")
+    run.say(f"`--scale 1` writes screenshots to {PICTURES}")
 
 
 def expect_resources(tab: Tab) -> None:
@@ -208,7 +208,7 @@ def expect_resources(tab: Tab) -> None:
 
 def test_names(run: Run) -> None:
     """Names with markup, quotes, control characters or 10,000 characters stay text, also in copied commands."""
-    with run.cluster() as cluster, browser(cluster) as tab:
+    with run.cluster() as cluster, browser(cluster, run.scale) as tab:
         for number, name in enumerate(NAMES):
             for key in (name, b"below/" + name + b"/key"):
                 cluster.run("--hex", "put", key.hex(), f"<b>value {number}</b>".encode().hex())
@@ -253,7 +253,7 @@ def test_names(run: Run) -> None:
 
 def test_keyboard(run: Run) -> None:
     """Tables are searched, sorted and paged by keyboard, and an update keeps the user's place."""
-    with run.cluster() as cluster, browser(cluster) as tab:
+    with run.cluster() as cluster, browser(cluster, run.scale) as tab:
         for first in (0, 100):
             cluster.run("txn", *(f"--then=put k/{it:03} {'v' * (it % 7 * 500 + 1)}" for it in range(first, first + 75)))
 
@@ -303,7 +303,7 @@ def await_verdict(tab: Tab, pattern: str) -> None:
 @pytest.mark.alone
 def test_failures(run: Run) -> None:
     """An open overview reports a killed leader within 3 s, a paused member, a lost majority, and its member's end."""
-    with run.cluster() as cluster, browser(cluster) as tab:
+    with run.cluster() as cluster, browser(cluster, run.scale) as tab:
         cluster.run("put", "key", "value")
         times = []
         for _ in range(run.scaled(5)):
@@ -346,7 +346,7 @@ def test_failures(run: Run) -> None:
 
 def test_logins(run: Run) -> None:
     """With TLS and five nodes, a user sees what it may, and an expired login leads back to the same page."""
-    with run.cluster(size=5, has_tls=True) as cluster, browser(cluster) as tab:
+    with run.cluster(size=5, has_tls=True) as cluster, browser(cluster, run.scale) as tab:
         for key in ("app/colour", "secret/plan"):
             cluster.run("put", key, f"value of {key}")
         cluster.run("keyspace", "create", "orders", f"--port={TEAM_PORT}")

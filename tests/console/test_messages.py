@@ -42,7 +42,7 @@ def expect_same_in_terminal(tab: Tab) -> None:
 
 def test_search(run: Run) -> None:
     """Each of five members finds messages by offset and time, and shows what a `read_committed` consumer gets."""
-    with streams_cluster(run, size=5) as cluster, browser(cluster) as tab:
+    with streams_cluster(run, size=5) as cluster, browser(cluster, run.scale) as tab:
         brokers, began = cluster.brokers(), wire.now_ms() // 1000 * 1000 - 3_600_000
         wire.create_topic(brokers, "orders", 2)
         with wire.leader(brokers, "orders", 1) as leader:
@@ -99,7 +99,7 @@ def test_search(run: Run) -> None:
 
 def test_contents(run: Run) -> None:
     """Keys, values, headers and names of groups stay text, and only a user who may read a topic sees its messages."""
-    with streams_cluster(run, size=1) as cluster, browser(cluster) as tab:
+    with streams_cluster(run, size=1) as cluster, browser(cluster, run.scale) as tab:
         for topic in ("odd", "secret"):
             wire.create_topic(cluster.brokers(), topic)
         producer = library("confluent_kafka").Producer({"bootstrap.servers": cluster.brokers()})

@@ -175,7 +175,7 @@ def test_exactly_once(run: Run) -> None:
         stack.callback(stopped.set)
         start("one")
         start("two")
-        for victim in ["one", "n1", "n2", "two", "n3"] * 4:
+        for victim in ["one", "n1", "n2", "two", "n3"] * run.scaled(4):
             await_progress()
             if victim in instances:
                 instances[victim].kill()

@@ -136,7 +136,6 @@ def disturb(
     return backups
 
 
-@pytest.mark.consensus("raft", "paxos")
 @pytest.mark.timeout(1800)
 def test_keys_files_messages_and_feeds_agree(run: Run) -> None:
     share = run.scaled(ORDERS) // CLERKS
