@@ -1,5 +1,7 @@
 """Queries that need more than the nodes give them, and members without the engine."""
 
+import hashlib
+
 import pytest
 
 from tests.compute.tools import expect_refusal, rows_of, sql, store
@@ -15,12 +17,14 @@ NUMBERS = f"'s3://{BUCKET}/numbers.csv'"
 COUNT = 3000
 # The least that a node accepts.
 MEMORY_BYTES_MIN = 32 * MIB
-# Nine million rows with text that does not compress.
-PAIRS = f"(SELECT md5(concat(a.n, '-', b.n)) AS text FROM {NUMBERS} a, {NUMBERS} b)"
+# Nine million distinct rows of 128 bytes, half of which do not compress. Wide rows reach the limits with less work.
+PAIRS = f"SELECT concat(a.hash, b.hash) AS text FROM {NUMBERS} a, {NUMBERS} b"
 
 
 def store_numbers(cluster: Cluster) -> None:
-    store(cluster, NUMBERS.strip("'"), "\n".join(["n", *map(str, range(COUNT))]).encode())
+    """With hashes, because an unoptimized engine is slow to compute them."""
+    rows = (f"{it},{hashlib.sha256(b'%d' % it).hexdigest()}" for it in range(COUNT))
+    store(cluster, NUMBERS.strip("'"), "\n".join(["n,hash", *rows]).encode())
 
 
 def expect_service(cluster: Cluster) -> None:
@@ -38,9 +42,10 @@ def expect_service(cluster: Cluster) -> None:
 
 def check_spilling(cluster: Cluster) -> None:
     """The hash table does not fit, so the query runs again with a join that spills. The others spill at once."""
-    many = f"(SELECT md5(concat(a.n, '-', b.n)) AS text FROM {NUMBERS} a, {NUMBERS} b WHERE b.n < 600)"
-    expected = [[str(COUNT * 600)]]
-    ended = cluster.attempt("--output=csv", "sql", f"SELECT count(*) FROM {many} x JOIN {many} y USING (text)")
+    many, expected = f"({PAIRS} WHERE b.n < 350)", [[str(COUNT * 350)]]
+    # Each half has more than 64 MiB. Smaller partitions would fit, depending on how many run at once.
+    ended = cluster.attempt("--output=csv", "sql", "SET datafusion.execution.target_partitions = 2; "
+                            f"SELECT count(*) FROM {many} x JOIN {many} y USING (text)")
     expect(rows_of(ended.stdout) == expected and "--compute-memory-bytes, and runs again" in ended.stderr,
            f"a join beyond the memory limit: {ended.stdout}{ended.stderr}")
     for query in (f"SELECT max(place) FROM (SELECT rank() OVER (ORDER BY text) AS place FROM {many})",
@@ -54,9 +59,9 @@ def test_limits(run: Run) -> None:
     with run.cluster(f"--compute-memory-bytes={memory}", f"--compute-disk-bytes={disk}") as cluster:
         store_numbers(cluster)
         for query, flag, value in [
-            (f"SELECT array_length(array_agg(text)) FROM {PAIRS}", "--compute-memory-bytes", memory),
-            (f"SELECT text FROM {PAIRS} ORDER BY text", "--compute-disk-bytes", disk),
-            (f"SELECT text FROM {PAIRS}", "--compute-disk-bytes", disk),
+            (f"SELECT array_length(array_agg(text)) FROM ({PAIRS})", "--compute-memory-bytes", memory),
+            (f"SELECT text FROM ({PAIRS}) ORDER BY text", "--compute-disk-bytes", disk),
+            (f"SELECT text FROM ({PAIRS})", "--compute-disk-bytes", disk),
         ]:
             run.say(expect_refusal(cluster, ["sql", query], flag, str(value)))
             expect_service(cluster)
