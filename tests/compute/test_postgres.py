@@ -12,7 +12,7 @@ from tests.compute.tools import BUILD, SOURCES, add_user, postgres_url, psql, ps
 from tests.harness.checks import TIMEOUT_SECONDS, expect, wait_for
 from tests.harness.cluster import BUCKET, POSTGRES_PORT, Cluster
 from tests.harness.installs import java_programs, python_packages
-from tests.harness.processes import clean_environment, output_of
+from tests.harness.processes import clean_environment, output_of, peak_bytes
 from tests.harness.run import Run
 from tests.sagas.tools import postgresql
 from tests.tables.client import dynamo, item
@@ -131,6 +131,8 @@ def test_cancellation(run: Run) -> None:
             assert expected in client.communicate(timeout=TIMEOUT_SECONDS)[1]
 
 
+# On a busy machine, an unoptimized engine needs so long for a batch that it misses the pings of its peers.
+@pytest.mark.alone
 def test_large_result(run: Run) -> None:
     """A result of 2 GB passes through nodes that never have half of that in memory."""
     rows, width = 2_000_000, 1000
@@ -140,7 +142,6 @@ def test_large_result(run: Run) -> None:
         with subprocess.Popen(command, stdout=subprocess.PIPE) as client:
             assert sum(len(line) > width for line in client.stdout or ()) == rows
         for name, process in cluster.processes.items():
-            with open(f"/proc/{process.pid}/status") as status:
-                peak = 1024 * int(next(it for it in status if it.startswith("VmHWM")).split()[1])
+            peak = peak_bytes(process)
             run.say(f"{name} had {peak >> 20} MiB")
             expect(peak < rows * width / 2, f"{name} has held the result")
