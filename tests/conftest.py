@@ -29,10 +29,18 @@ TIMEOUT_AGAIN_SECONDS = 20
 DIRECTORY = pytest.StashKey[pathlib.Path]()
 
 
-def pytest_configure() -> None:
+def is_worker(config: pytest.Config) -> bool:
+    """Whether this process is one of several that `-n` has started."""
+    return hasattr(config, "workerinput")
+
+
+def pytest_configure(config: pytest.Config) -> None:
     # So that the nodes end with the run.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     adopt_orphans()
+    if is_worker(config):
+        # Linux shares the cores evenly among sessions, so a test with many busy threads does not starve the others.
+        os.setsid()
 
 
 def pytest_unconfigure() -> None:
@@ -60,13 +68,19 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         first = next((it for it in ("smoke", "huge") if item.get_closest_marker(it)), "long")
         return list(SCALES).index(first) <= list(SCALES).index(config.option.tier)
 
-    config.hook.pytest_deselected(items=[it for it in items if not is_in_tier(it)])
-    # A test that runs alone idles the other workers, so those come last, together.
-    items[:] = sorted(filter(is_in_tier, items), key=lambda it: it.get_closest_marker("alone") is not None)
-    for item in items if config.option.tier == "huge" else ():
+    def timeout(item: pytest.Item) -> float:
         marker = item.get_closest_marker("timeout")
-        seconds = float(marker.args[0] if marker else config.getini("timeout"))
-        item.add_marker(pytest.mark.timeout(seconds * HUGE_TIMEOUT_FACTOR), append=False)
+        return float(marker.args[0] if marker else config.getini("timeout"))
+
+    config.hook.pytest_deselected(items=[it for it in items if not is_in_tier(it)])
+    items[:] = filter(is_in_tier, items)
+    if is_worker(config):
+        # The longest tests start first. The others are mixed, so that those that wait meet those that compute.
+        items.sort(key=lambda it: (-timeout(it), random.Random(it.nodeid).random()))
+    # A test that runs alone idles the other workers, so those come last, together.
+    items.sort(key=lambda it: it.get_closest_marker("alone") is not None)
+    for item in items if config.option.tier == "huge" else ():
+        item.add_marker(pytest.mark.timeout(timeout(item) * HUGE_TIMEOUT_FACTOR), append=False)
 
 
 @contextlib.contextmanager
@@ -135,9 +149,10 @@ def scale(request: pytest.FixtureRequest) -> float:
 
 
 @pytest.fixture
-def synod(request: pytest.FixtureRequest) -> str:
+def synod(request: pytest.FixtureRequest, scale: float) -> str:
     """The path of the binary under test."""
-    is_release, has_engine = (request.node.get_closest_marker(it) is not None for it in ("release", "engine"))
+    measures, has_engine = (request.node.get_closest_marker(it) is not None for it in ("release", "engine"))
+    is_release = measures and scale >= 1
     # An exception that pytest does not know would leave this fixture broken for all later tests.
     with skipping():
         binary = request.config.option.synod or cargo.synod(is_release, has_engine)

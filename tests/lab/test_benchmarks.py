@@ -1,6 +1,6 @@
 """The scripts in bench/ and `peers/run` run to their end. The figures of such short runs say little.
 
-They download and build what they compare with, so they run in the machine's network.
+They download and build what they compare with, so they run in the machine's network, one at a time.
 """
 
 import os
@@ -8,34 +8,33 @@ import tempfile
 
 import pytest
 
-from tests.harness import cargo
-from tests.harness.installs import run_outside
-from tests.harness.paths import ROOT, TARGET
+from tests.harness.installs import locked, run_outside
+from tests.harness.paths import INSTALLS, ROOT, TARGET
 
-pytestmark = pytest.mark.alone
+pytestmark = pytest.mark.release
 
-# DIRECTORY is on a real disk. ENGINE is the binary with the feature `compute`. PROFILE is cargo's.
+# DIRECTORY is on a real disk. PROFILE is cargo's.
 SHORT = "--rounds=1 --seconds=1 --directory=DIRECTORY"
 COMMANDS = {
-    "etcd": "bench/compare-etcd.sh 1 1 DIRECTORY",
+    "etcd": "bench/compare-etcd.sh 1 1 DIRECTORY puts:64 reads:1 transactions:1 watched:8",
     "etcd-values": "bench/compare-etcd.sh 1 1 DIRECTORY etcd-client:64 bench/values/64-kib.toml:16 "
                    "bench/values/1-mib.toml:16 bench/values/inserts.toml:64",
     "zookeeper": "env WARM_SECONDS=1 bench/compare-zookeeper.sh 1 1 DIRECTORY puts:1024:11",
     "znodes": "env WARM_SECONDS=1 LOAD_ONCE=1 bench/compare-zookeeper.sh 2 1 DIRECTORY bench/znodes/in-turn.toml:32:11",
     "handovers": "bench/compare-handovers.sh 1 1 DIRECTORY",
     "logins": "bench/compare-logins.sh 1 100 DIRECTORY",
-    "authentication": "bench/compare-authentication.sh 2 DIRECTORY",
+    "authentication": "bench/compare-authentication.sh 2 DIRECTORY etcd raft",
     "s3": f"bench/s3/compare.py {SHORT} --clients=4 --sizes=4KiB,8MiB --names=2000 --parts=100 --stream-size=1MiB",
     "backups": f"bench/backups.py {SHORT} --keys=1000 --mib=8",
     "s3-features": f"bench/s3/features.py {SHORT} --objects=2000",
-    "hadoop": "bench/hadoop/compare.py --rounds=1 --large-mib=16 --files=20 --directory=DIRECTORY",
-    "queries": f"bench/compute/queries.py {SHORT} --factor=0.01 --synod=ENGINE",
-    "sort": "bench/compute/sort.py --rounds=1 --mib=16 --directory=DIRECTORY --synod=ENGINE",
-    "isolation": f"bench/isolation.py {SHORT} --factor=0.01 --synod=ENGINE values upload query",
+    "hadoop": "bench/hadoop/compare.py --rounds=1 --large-mib=16 --files=20 --scheme=hdfs --directory=DIRECTORY",
+    "queries": f"bench/compute/queries.py {SHORT} --factor=0.01",
+    "sort": "bench/compute/sort.py --rounds=1 --mib=16 --directory=DIRECTORY",
+    "isolation": f"bench/isolation.py {SHORT} --factor=0.01 values upload query",
     "accounting": "bench/accounting.py --seconds=1 --directory=DIRECTORY",
     "console": f"bench/console.py {SHORT}",
     "sagas": f"bench/sagas.py {SHORT} --waiting=1000",
-    "streams": f"bench/streams.py {SHORT} --warm-up=5",
+    "streams": f"bench/streams.py {SHORT} --warm-up=5 --systems=synod,synced",
     "streams-scale": f"bench/streams_scale.py {SHORT} 3:0.3:10:64",
     "sizing": "bench/sizing.py --directory=DIRECTORY keys:1000:256 objects:100:16384 partitions:50:100",
     "mixed": f"bench/mixed.py {SHORT} --seconds=3 --warm-up=10 --systems=synod,synced equal consumers full",
@@ -45,16 +44,15 @@ COMMANDS = {
     "walk": "cargo run --locked --profile=PROFILE --features=synod-files-rules/measure --example=walk DIRECTORY 10000",
     "peers": "peers/run time 1",
 }
+WITH_ENGINE = ("queries", "sort", "isolation")
 
 
-@pytest.mark.parametrize("name", COMMANDS)
-def test_runs(scale: float, name: str) -> None:
-    """Only the full size waits for release builds of the engine and of the load generators."""
-    line, profile = COMMANDS[name], "release" if scale >= 1 else "test"
-    engine = cargo.synod(is_release=scale >= 1, has_engine=True) if "ENGINE" in line else ""
-    # The scripts expect the build without the engine in `release/`.
-    cargo.cargo("build", "--release", "--bin=synod")
-    with tempfile.TemporaryDirectory(dir=TARGET) as directory:
-        words = (it.replace("PROFILE", profile).replace("ENGINE", engine) for it in line.split())
-        run_outside([it.replace("DIRECTORY", directory) for it in words], cwd=ROOT,
-                    env={**os.environ, "PROFILE": profile})
+@pytest.mark.parametrize("name", [pytest.param(it, marks=[pytest.mark.engine] * (it in WITH_ENGINE))
+                                  for it in COMMANDS])
+def test_runs(synod: str, scale: float, name: str) -> None:
+    """Only the full size waits for release builds of the load generators."""
+    profile = "release" if scale >= 1 else "test"
+    with locked(INSTALLS / "benchmark"), tempfile.TemporaryDirectory(dir=TARGET) as directory:
+        words = [it.replace("PROFILE", profile).replace("DIRECTORY", directory) for it in COMMANDS[name].split()]
+        run_outside([*words, *[f"--synod={synod}"] * words[0].endswith(".py")], cwd=ROOT,
+                    env={**os.environ, "PROFILE": profile, "SYNOD": synod})

@@ -120,7 +120,8 @@ def test_certificates(run: Run) -> None:
 
 @pytest.mark.alone
 @pytest.mark.release
-@pytest.mark.scale(1)
+# In the dev profile, the entry then takes about two timeouts.
+@pytest.mark.scale(0.5)
 def test_long_entry(run: Run) -> None:
     """While a session with 200,000 znodes is closed, sessions and leases of 2 s stay, and a key space takes writes."""
     with zookeeper_cluster(run, "--zookeeper-min-session-timeout=2000") as cluster:
