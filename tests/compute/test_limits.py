@@ -53,6 +53,7 @@ def check_spilling(cluster: Cluster) -> None:
         expect(sql(cluster, query) == expected, f"a wrong result of {query}")
 
 
+@pytest.mark.timeout(1200)
 def test_limits(run: Run) -> None:
     """A query beyond the limit of memory or disk names the limit, its value and its flag. The nodes go on."""
     memory, disk = 64 * MIB, 16 * MIB

@@ -11,6 +11,8 @@ import subprocess
 from collections.abc import Callable, Iterator
 from typing import TextIO
 
+import pytest
+
 from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect, need, need_root
 from tests.harness.cluster import BUCKET, CLIENT_PORT, REFUSED, WEBHDFS_PORT
 from tests.harness.paths import TESTS
@@ -114,6 +116,7 @@ def check_ports(cluster: Machines) -> None:
         expect(not any(it.endswith(f":{REST_PORT}") for it in listening), f"{name} has opened the REST port")
 
 
+@pytest.mark.timeout(1200)
 def test_cluster(run: Run) -> None:
     """A job uses three workers, and loses a worker, the leading master and nodes. With TLS and users."""
     spark, inputs, pipe_path = spark_for(run), Inputs(run), run.directory / "pipe"

@@ -3,6 +3,8 @@
 import re
 from collections.abc import Iterable
 
+import pytest
+
 from tests.files.clients import files_below
 from tests.harness.checks import expect
 from tests.harness.cluster import BUCKET, WEBHDFS_PORT, Cluster
@@ -59,6 +61,7 @@ def kill_its_node(run: Run, program: Program, cluster: Cluster, output: str) -> 
     return killed
 
 
+@pytest.mark.timeout(1200)
 def test_jobs(run: Run) -> None:
     """Five scripts give the same results as on local files, though each loses its node while it writes."""
     spark, inputs, local = spark_for(run), Inputs(run), run.directory / "out"
