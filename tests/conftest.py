@@ -39,7 +39,7 @@ def pytest_configure(config: pytest.Config) -> None:
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     adopt_orphans()
     if is_worker(config):
-        # Linux shares the cores evenly among sessions, so a test with many busy threads does not starve the others.
+        # With autogroups, Linux shares the cores evenly among sessions: many busy threads then starve no other test.
         os.setsid()
 
 

@@ -131,7 +131,7 @@ def test_cancellation(run: Run) -> None:
             assert expected in client.communicate(timeout=TIMEOUT_SECONDS)[1]
 
 
-# On a busy machine, an unoptimized engine needs so long for a batch that it misses the pings of its peers.
+# On a busy machine, an unoptimized engine can lose the connection that carries the result.
 @pytest.mark.alone
 def test_large_result(run: Run) -> None:
     """A result of 2 GB passes through nodes that never have half of that in memory."""
