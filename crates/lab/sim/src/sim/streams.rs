@@ -216,7 +216,12 @@ impl Sim {
                     self.transactional_receives(place, (producer, turn), holder, &response)
                 }
                 Waiter::Markers(endings) => self.markers_ended(place, &endings, &response),
-                Waiter::Compaction(round) => {
+                Waiter::Compaction(mut round) => {
+                    if let Response::Applied { applied, .. } = &*response
+                        && let Ok(reply) = &applied.result
+                    {
+                        round.note_reply(reply);
+                    }
                     self.streams.rounds.insert(place, *round);
                     Ok(())
                 }

@@ -6,6 +6,8 @@
 //! # Invariants
 //! - A record is removed only for a committed one with the same key, or because it was aborted, or as an expired tombstone.
 //! - The rewrite ascends, so a tombstone enters the clean section only after all older records of its key have left.
+//! - A round ends unless it has the reply that its last command took effect. The section's version alone does not tell, because
+//!   another leader's round may have raised it, and left records that this one would have removed.
 //! - The last stable offset keeps a batch. Otherwise a consumer that reads up to the end would wait there.
 
 mod packing;
@@ -17,7 +19,9 @@ use crate::settings::CompactionPolicy;
 use packing::{Packer, Survivors};
 use std::collections::BTreeMap;
 use synod_kafka_wire::records::{self, Record, Records};
-use synod_mvcc::{AbortedTransaction, Compaction, DatedBatch, Fatal, Reader};
+use synod_mvcc::{
+    AbortedTransaction, Compaction, DatedBatch, Fatal, PartitionReply, Reader, Reply,
+};
 use synod_partitions::{Partition, PartitionId, Place};
 use xxhash_rust::xxh3::xxh3_128;
 
@@ -45,6 +49,8 @@ pub struct Round {
     now_ms: i64,
     /// That of the clean section once all commands so far have taken effect.
     version: u64,
+    /// Whether its last command is not known to have taken effect.
+    is_unconfirmed: bool,
     /// The round covers the offsets below.
     end: i64,
     last_stable: i64,
@@ -63,7 +69,7 @@ pub struct Round {
 pub enum Step {
     /// Take the next one.
     Continue,
-    /// Propose this, and take the next step once it is applied.
+    /// Propose this, pass the reply to [`Round::note_reply`], and take the next step.
     Propose(Box<Compaction>),
     /// The round is complete, or another one has overtaken it.
     Done,
@@ -87,6 +93,7 @@ impl Round {
             policy,
             now_ms,
             version: partition.clean.version,
+            is_unconfirmed: false,
             end: dirty_start,
             last_stable: partition.stable_end() - 1,
             newest: BTreeMap::new(),
@@ -165,7 +172,10 @@ impl Round {
     /// The state or a batch cannot be read, or a batch has become too large.
     pub fn step(&mut self, state: &Reader) -> Result<Step, Error> {
         let partition = state.partition(self.id)?;
-        if partition.clean.version != self.version || partition.end < self.end {
+        if self.is_unconfirmed
+            || partition.clean.version != self.version
+            || partition.end < self.end
+        {
             return Ok(Step::Done);
         }
         self.mapped = self.mapped.max(partition.start);
@@ -199,6 +209,11 @@ impl Round {
         ))
     }
 
+    /// Takes the reply to the command of the last step.
+    pub fn note_reply(&mut self, reply: &Reply) {
+        self.is_unconfirmed = *reply != Reply::Partitions(PartitionReply::Compacted(true));
+    }
+
     fn propose(
         &mut self,
         offsets: std::ops::Range<i64>,
@@ -206,6 +221,7 @@ impl Round {
         tombstones_since_ms: Option<i64>,
     ) -> Step {
         self.version += 1;
+        self.is_unconfirmed = true;
         let (partition, version) = (self.id, self.version - 1);
         Step::Propose(Box::new(Compaction {
             partition,

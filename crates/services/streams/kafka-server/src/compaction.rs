@@ -112,13 +112,14 @@ impl Streams {
             next.take().filter(|_| self.leads(group) && self.policy_of(id) == Some(policy))
         {
             let state = node.reader_now()?;
-            let (step, round) =
+            let (step, mut round) =
                 self.0.decompressions.run(move || (round.step(&state), round)).await;
             match step {
                 Ok(Step::Continue) => {}
-                // The next step notices if it had no effect.
                 Ok(Step::Propose(compaction)) => {
-                    _ = node.propose(&PartitionCommand::Compact(compaction).into()).await?
+                    let command = PartitionCommand::Compact(compaction).into();
+                    let Ok(reply) = node.propose(&command).await?.result else { break };
+                    round.note_reply(&reply);
                 }
                 Ok(Step::Done) => break,
                 Err(error) => return Ok(Err(error)),

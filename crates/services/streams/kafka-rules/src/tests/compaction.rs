@@ -5,7 +5,7 @@ use crate::compaction::{Round, Step};
 use crate::settings::Settings;
 use crate::{batches, retention};
 use synod_kafka_wire::records::{self, BatchBuilder, Codec, Header, Record, Sequence};
-use synod_mvcc::PartitionCommand;
+use synod_mvcc::{Command, PartitionCommand};
 use synod_partitions::Batch;
 
 const DAY: i64 = 24 * 3_600_000;
@@ -32,22 +32,38 @@ impl Space {
         self.append(time_ms, batch(words, time_ms, Codec::None));
     }
 
-    /// Runs a round if one is due, and returns the number of its commands.
-    fn round(&mut self, settings: &[(&str, &str)], now_ms: i64, keys_max: usize) -> Option<usize> {
+    fn due(&self, settings: &[(&str, &str)], now_ms: i64, keys_max: usize) -> Option<Round> {
         let settings =
             Settings::parse([("cleanup.policy", "compact")].iter().chain(settings).copied())
                 .unwrap();
         let (state, policy) = (self.0.reader(), settings.compaction().unwrap());
-        let mut round =
-            Round::due(&state, (FIRST, &state.partition(FIRST).unwrap()), policy, now_ms, keys_max)
-                .unwrap()?;
-        for commands in 0.. {
-            let step = std::iter::repeat_with(|| round.step(&self.0.reader()).unwrap())
-                .find(|it| *it != Step::Continue);
-            let Some(Step::Propose(compaction)) = step else { return Some(commands) };
-            self.apply(&PartitionCommand::Compact(compaction).into());
+        Round::due(&state, (FIRST, &state.partition(FIRST).unwrap()), policy, now_ms, keys_max)
+            .unwrap()
+    }
+
+    fn next_command(&self, round: &mut Round) -> Option<Command> {
+        loop {
+            match round.step(&self.0.reader()).unwrap() {
+                Step::Continue => {}
+                Step::Propose(it) => return Some(PartitionCommand::Compact(it).into()),
+                Step::Done => return None,
+            }
         }
-        None
+    }
+
+    /// Returns the number of the round's remaining commands.
+    fn finish(&mut self, mut round: Round) -> usize {
+        let mut commands = 0;
+        while let Some(command) = self.next_command(&mut round) {
+            round.note_reply(&self.try_apply(&command).unwrap());
+            commands += 1;
+        }
+        commands
+    }
+
+    /// Runs a round if one is due, and returns the number of its commands.
+    fn round(&mut self, settings: &[(&str, &str)], now_ms: i64, keys_max: usize) -> Option<usize> {
+        self.due(settings, now_ms, keys_max).map(|it| self.finish(it))
     }
 
     /// The messages with their offsets, and a bar after each batch.
@@ -100,6 +116,29 @@ fn a_tombstone_lasts_its_retention_in_the_clean_section_and_the_last_record_stay
     space.round(&EAGER, 2 * DAY + 9, 9);
     assert_eq!(space.contents(), "5:c |");
     assert_eq!(space.round(&EAGER, 9 * DAY, 9), None);
+}
+
+#[test]
+fn a_deleted_key_stays_deleted_when_another_leader_overtakes_a_round() {
+    for has_reply in [true, false] {
+        let mut space = Space::new();
+        space.write(1, "a=1 b=1");
+        space.round(&EAGER, 9, 9);
+        ["b=2", "a", "c=1"].iter().for_each(|words| space.write(10, words));
+        // The round of the former leader ends before the tombstone, so it keeps `a=1`.
+        let mut rounds = [1, 9].map(|keys_max| space.due(&EAGER, 20, keys_max).unwrap());
+        let commands = rounds.each_mut().map(|it| space.next_command(it).unwrap());
+        let [_, reply] = commands.map(|it| space.try_apply(&it).unwrap());
+        let [_, mut overtaken] = rounds;
+        if has_reply {
+            overtaken.note_reply(&reply);
+        }
+        space.finish(overtaken);
+        for now_ms in [30, 2 * DAY] {
+            space.round(&EAGER, now_ms, 9);
+        }
+        assert_eq!(space.contents(), "2:b=2 4:c=1 |");
+    }
 }
 
 #[test]
