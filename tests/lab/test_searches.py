@@ -7,7 +7,7 @@ import pytest
 
 from tests.harness.cargo import Budget
 
-pytestmark = [pytest.mark.alone, pytest.mark.timeout(1800)]
+pytestmark = pytest.mark.timeout(1800)
 
 FIRST_SEED = 1000
 # The number of seeds for each flag of `synod sim`.
@@ -26,6 +26,7 @@ def test_whole_searches(budget: Budget) -> None:
     budget.test(budget.profile(), "--test=suite", SYNOD_SEARCH="whole")
 
 
+@pytest.mark.scale(0.05)
 @pytest.mark.parametrize("kind", SEEDS)
 def test_simulation(synod: str, scale: float, directory: pathlib.Path, kind: str) -> None:
     """Thousands of simulated clusters."""
