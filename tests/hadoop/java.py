@@ -12,14 +12,12 @@ from collections.abc import Iterator, Sequence
 from tests.harness.checks import TIMEOUT_SECONDS, expect
 from tests.harness.installs import java_programs
 from tests.harness.paths import INSTALLS, TESTS
-from tests.harness.processes import clean_environment
+from tests.harness.processes import SHORT_LIVED_JVM, clean_environment
 from tests.harness.s3 import Fields
 
 SOURCES = TESTS / "hadoop" / "programs"
 BUILD = INSTALLS / "hadoop"
 SHELL = "org.apache.hadoop.fs.FsShell"
-# Halves the CPU time of a JVM that runs for seconds.
-SHORT_LIVED = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC")
 # Stands for all nodes, with the settings of `failover`.
 SERVICE = "webhdfs://synod"
 
@@ -114,6 +112,6 @@ def started(directory: pathlib.Path, *words: str, variables: Fields | None = Non
 
 @contextlib.contextmanager
 def hadoop(directory: pathlib.Path, variables: Fields | None = None) -> Iterator[Hadoop]:
-    with started(directory, *SHORT_LIVED, "Driver", variables=variables) as process:
+    with started(directory, *SHORT_LIVED_JVM, "Driver", variables=variables) as process:
         yield Hadoop(process, {"hadoop.tmp.dir": str(directory / "hadoop-tmp"),
                                "mapreduce.jobtracker.staging.root.dir": str(directory / "hadoop-staging")})

@@ -8,9 +8,9 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from tests.hadoop.hdfs import real_hdfs
-from tests.hadoop.java import SHORT_LIVED
 from tests.hadoop.webhdfs import METHODS, Status, WebHdfs, exception_of, webhdfs
 from tests.harness.checks import expect
+from tests.harness.processes import SHORT_LIVED_JVM
 from tests.harness.run import Run
 from tests.harness.s3 import Fields, Response
 
@@ -237,8 +237,8 @@ def test_differential(run: Run) -> None:
 
     There are 3,000 random ones. Status, exception and result are compared.
     """
-    with real_hdfs(run.directory / "hdfs", 1, SHORT_LIVED) as hdfs, run.cluster(size=1,
-                                                                                ports=("s3", "webhdfs")) as cluster:
+    with (real_hdfs(run.directory / "hdfs", 1, SHORT_LIVED_JVM) as hdfs,
+          run.cluster(size=1, ports=("s3", "webhdfs")) as cluster):
         both = Comparison(hdfs.web, dataclasses.replace(webhdfs(cluster, "n1"), login=hdfs.web.login))
         both.reset(DIRECTORIES, FILES)
         first = both.tree

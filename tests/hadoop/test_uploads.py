@@ -7,10 +7,11 @@ from collections.abc import Iterable, Iterator
 from typing import IO
 
 from tests.files.test_memory import RESIDENT_BYTES_MAX, report_peak
-from tests.hadoop.java import SHELL, SHORT_LIVED, started
+from tests.hadoop.java import SHELL, started
 from tests.hadoop.webhdfs import LAST_CHUNK, WebHdfs, chunked, webhdfs
 from tests.harness.checks import TIMEOUT_SECONDS, expect
 from tests.harness.cluster import BUCKET
+from tests.harness.processes import SHORT_LIVED_JVM
 from tests.harness.run import Run
 from tests.harness.s3 import BLOCK_BYTES, GIB, KIB, MIB, Content, Exchange, hash_of
 
@@ -57,7 +58,7 @@ def test_broken(run: Run) -> None:
                 expect_unchanged(f"a stream to {path} that ends after {size} bytes")
             break_off(begin_stream(web, path, Content("broken", MIB)).send([b"100\r\nhalf a chunk"]))
             expect_unchanged("half a chunk")
-        with started(cluster.directory, *SHORT_LIVED, SHELL, "-put", "-f", "-", web.url() + OLD) as shell:
+        with started(cluster.directory, *SHORT_LIVED_JVM, SHELL, "-put", "-f", "-", web.url() + OLD) as shell:
             assert shell.stdin
             hash_of(written(shell.stdin, Content("killed", BREAKS[-1]).blocks()))
         expect_unchanged("a shell that is killed")

@@ -17,7 +17,7 @@ from tests.harness.checks import TIMEOUT_SECONDS, Failed, expect, need
 from tests.harness.cluster import BUCKET, CLIENT_PORT, Cluster
 from tests.harness.installs import maven_libraries, python_packages
 from tests.harness.paths import INSTALLS, TESTS
-from tests.harness.processes import Command, clean_environment
+from tests.harness.processes import SHORT_LIVED_JVM, Command, clean_environment
 from tests.harness.run import Run
 from tests.spark.inputs import FILES
 
@@ -25,8 +25,7 @@ SCRIPTS = TESTS / "spark" / "programs"
 BUILD = INSTALLS / "spark"
 # A JVM needs long to start, so each protocol gets only one version, unless SYNOD_SPARK names one for both.
 VERSIONS = {"raft": "4.3", "paxos": "3.5"}
-# Halves the CPU time of JVMs that live for a minute.
-JAVA_OPTIONS = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:-UsePerfData"
+JAVA_OPTIONS = " ".join([*SHORT_LIVED_JVM, "-XX:-UsePerfData"])
 SMALL_JOBS = ("--conf", "spark.sql.shuffle.partitions=4", "--conf", "spark.ui.showConsoleProgress=false")
 # What a job writes last, and a stream.
 LAST_FILES = ("/_SUCCESS", f"/commits/{FILES - 1}")

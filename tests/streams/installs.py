@@ -18,15 +18,14 @@ from tests.harness.installs import (
     python_packages,
 )
 from tests.harness.paths import INSTALLS, TESTS
-from tests.harness.processes import Command
+from tests.harness.processes import SHORT_LIVED_JVM, Command
 
 BUILD, SOURCES = INSTALLS / "streams", TESTS / "streams" / "programs"
 APPLICATIONS = SOURCES / "applications"
 # `@platformatic/kafka` needs at least 22.
 NODE_VERSION = "24.16.0"
 LIBRDKAFKA_VERSION = "2.14.1"
-# Halves the CPU time of a JVM that runs for seconds.
-JAVA_OPTIONS = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx512m", "-Djava.net.preferIPv4Stack=true")
+JAVA_OPTIONS = (*SHORT_LIVED_JVM, "-Xmx512m", "-Djava.net.preferIPv4Stack=true")
 
 
 def python() -> pathlib.Path:
