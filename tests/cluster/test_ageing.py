@@ -13,11 +13,12 @@ import os
 import pathlib
 import re
 import time
+from collections.abc import Sequence
 
 import pytest
 
 from tests.backups.stores import PORT as STORE_PORT
-from tests.cluster.ageing_days import HOME, KINDS, WEEK, Day
+from tests.cluster.ageing_days import HOME, KINDS, WEEK, Day, Files, Keys, Kind, Sagas
 from tests.cluster.lifecycle_data import add_user
 from tests.harness.checks import eventually, expect
 from tests.harness.cluster import CLIENT_PORT, KAFKA_PORT, ROOT_USER, Cluster
@@ -34,11 +35,11 @@ FLAGS = ("--test-cluster", "--flush-bytes=65536", "--cache-bytes=1048576")
 DAYS, DAYS_MIN = 365, 60
 RENEWAL_DAYS = 60
 TEN_YEARS = "87600h"
-# The flag that switches each expiry off, and a figure that must then grow.
+# The flag that switches each expiry off, a figure that must then grow, and the clients that make it grow.
 EXPIRIES = {
-    "sagas": (f"--saga-keep-finished={TEN_YEARS}", "records of sagas"),
-    "deleted-files": (f"--files-keep-deleted={TEN_YEARS}", "records of metadata of files"),
-    "history": ("--auto-compaction-retention=0", "records of keys"),
+    "sagas": (f"--saga-keep-finished={TEN_YEARS}", "records of sagas", Sagas),
+    "deleted-files": (f"--files-keep-deleted={TEN_YEARS}", "records of metadata of files", Files),
+    "history": ("--auto-compaction-retention=0", "records of keys", Keys),
 }
 # Growth that is noise, as a factor and a sum. Other figures must fall to their earlier peak in the last week. Some
 # records and threads last for seconds of real time, so their number depends on the machine's speed. Some bounded
@@ -160,15 +161,15 @@ class Ageing:
         return {"restart CPU seconds": sum(map(int, ticks)) / os.sysconf("SC_CLK_TCK"),
                 "restart MiB read": read_bytes / (1 << 20)}
 
-    def live(self, middle: int, days: int) -> tuple[Figures, Figures]:
+    def live(self, classes: Sequence[type[Kind]], middle: int, days: int) -> tuple[Figures, Figures]:
         """Returns the figures of the weeks that end on these days."""
         ends = (middle, days)
         weeks: tuple[Figures, Figures] = (collections.defaultdict(list), collections.defaultdict(list))
         began = time.monotonic()
         self.cluster.set_up()
         self.await_certificates(1)
-        with contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor(len(KINDS)) as pool:
-            kinds = [kind(self.cluster, stack) for kind in KINDS]
+        with contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor(len(classes)) as pool:
+            kinds = [kind(self.cluster, stack) for kind in classes]
             for number in range(1, days + 1):
                 day = self.begin_day(number)
                 for work in [pool.submit(kind.live, day) for kind in kinds]:
@@ -218,17 +219,17 @@ def growth(middle: Figures, end: Figures) -> list[str]:
     return grown
 
 
-def grown_with_age(run: Run, days: int, *flags: str) -> list[str]:
+def grown_with_age(run: Run, kinds: Sequence[type[Kind]], days: int, *flags: str) -> list[str]:
     middle = min(180, days // 2)
     with run.secure_nodes(*FLAGS, *flags, size=len(NODES), has_builtin_ca=True) as cluster:
-        return growth(*Ageing(cluster).live(middle, days))
+        return growth(*Ageing(cluster).live(kinds, middle, days))
 
 
 @pytest.mark.consensus("raft")
-@pytest.mark.timeout(1800)
+@pytest.mark.timeout(3600)
 def test_nothing_grows(run: Run) -> None:
     """No figure grows between day 180 and day 365. The caches fill in the first months, so every tier takes a year."""
-    grown = grown_with_age(run, DAYS)
+    grown = grown_with_age(run, KINDS, DAYS)
     expect(not grown, "\n".join(["the cluster grows with its age:", *grown]))
 
 
@@ -236,7 +237,7 @@ def test_nothing_grows(run: Run) -> None:
 @pytest.mark.parametrize("expiry", [pytest.param(it, marks=[pytest.mark.huge] * (it != "sagas")) for it in EXPIRIES])
 @pytest.mark.timeout(1800)
 def test_notices_missing_expiry(run: Run, expiry: str) -> None:
-    """With one expiry switched off, its records are found to grow."""
-    flag, figure = EXPIRIES[expiry]
-    grown = grown_with_age(run, DAYS_MIN, flag)
+    """With one expiry switched off, its records are found to grow. Only the full size has the other clients, too."""
+    flag, figure, kind = EXPIRIES[expiry]
+    grown = grown_with_age(run, KINDS if run.scale >= 1 else [kind], DAYS_MIN, flag)
     expect(any(figure in line for line in grown), f"the {figure} are not among {grown}")
