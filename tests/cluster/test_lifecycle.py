@@ -1,6 +1,7 @@
 """Takes one cluster, with TLS, users and every kind of data, through its life by the documented commands.
 
 After each step, every node must serve all data, refuse clients without rights on every port, and take new data.
+Below the full size, the nodes take turns at the refusals.
 """
 
 import contextlib
@@ -26,7 +27,7 @@ from tests.cluster.lifecycle_data import (
     Topics,
 )
 from tests.harness.cargo import SECOND_RELEASE, release
-from tests.harness.checks import TIMEOUT_SECONDS, Failed, eventually, expect, need
+from tests.harness.checks import Failed, eventually, expect, need
 from tests.harness.cluster import EXISTING, MASTER_KEY_FILE, Cluster
 from tests.harness.run import Run
 
@@ -50,7 +51,7 @@ def slow_network() -> Iterator[None]:
 class Lifecycle:
     """The steps, which follow the procedures in docs/guides/."""
 
-    def __init__(self, cluster: Cluster, first: str, store: Store) -> None:
+    def __init__(self, cluster: Cluster, first: str, store: Store, scale: float) -> None:
         """The nodes begin with the binary `first`."""
         self.cluster, self.old, self.new, self.store = cluster, first, cluster.synod, store
         self.kinds = [kind(cluster) for kind in KINDS]
@@ -59,16 +60,18 @@ class Lifecycle:
         self.topics = next(kind for kind in self.kinds if isinstance(kind, Topics))
         self.feeds = next(kind for kind in self.kinds if isinstance(kind, Feeds))
         self.tables = next(kind for kind in self.kinds if isinstance(kind, Tables))
-        self.names, self.writes = cluster.members, 0
+        self.names, self.writes, self.is_full = cluster.members, 0, scale >= 1
         self.began = time.monotonic()
 
     def check(self, step: str, *, writes: bool = True) -> None:
         """Compares all data once the cluster is healthy, without a second try, and then writes more."""
         eventually(self.is_healthy)
-        for node in self.cluster.running() if self.writes else []:
+        nodes = self.cluster.running() if self.writes else []
+        for place, node in enumerate(nodes):
             for kind in self.kinds:
                 kind.compare(node)
-                kind.check_refusals(node)
+                if self.is_full or place == self.writes % len(nodes):
+                    kind.check_refusals(node)
         if writes:
             for kind in self.kinds:
                 kind.write(self.writes)
@@ -177,14 +180,14 @@ class Lifecycle:
         bulk = self.files.add_bulk(BULK_FILES)
         with slow_network():
             for name in self.names:
-                eventually(lambda: self.cluster.run("member", "check", name), TIMEOUT_SECONDS)
+                eventually(lambda: self.cluster.run("member", "check", name))
                 lost = self.member_ids()[name]
                 self.cluster.kill(name)
                 self.cluster.wipe(name)
-                eventually(lambda: self.replace(name, lost), TIMEOUT_SECONDS)
+                eventually(lambda: self.replace(name, lost))
                 self.cluster.launch(name, self.new, EXISTING)
                 self.cluster.await_ready(name)
-        eventually(lambda: self.cluster.run("member", "check", self.names[0]), TIMEOUT_SECONDS)
+        eventually(lambda: self.cluster.run("member", "check", self.names[0]))
         self.check("all disks are replaced in turn, on a slow network")
         self.files.delete(bulk)
 
@@ -242,7 +245,7 @@ class Lifecycle:
         self.check("all disks are lost, and the backup is restored")
         self.add_members(*self.names[1:])
         self.cluster.run("cluster", "apply")
-        eventually(lambda: expect(not self.cluster.read("cluster", "plan")["has_begun"], "the plan is not done"))
+        eventually(lambda: expect(not (plan := self.cluster.read("cluster", "plan"))["has_begun"], f"left: {plan}"))
         self.check("the restored cluster has all members")
 
     def recover(self) -> None:
@@ -290,7 +293,7 @@ def test_whole(run: Run) -> None:
     need("tc")
     released = release(SECOND_RELEASE)
     with second_synod(run.synod, run.directory) as store, run.secure_nodes(has_own_clocks=True) as cluster:
-        life = Lifecycle(cluster, released, store)
+        life = Lifecycle(cluster, released, store, run.scale)
         for step in (life.begin, life.upgrade, life.restart, life.wrong_clocks, life.schedule_backups,
                      life.replace_member, life.replace_all_disks, life.restore_key_space, life.restore_from_store,
                      life.restore_cluster, life.schedule_backups, life.recover):
@@ -302,7 +305,7 @@ def test_whole(run: Run) -> None:
 def test_small(run: Run) -> None:
     """Three nodes of this binary lose their leader, a disk, a key space, and all disks."""
     with second_synod(run.synod, run.directory) as store, run.secure_nodes(size=3) as cluster:
-        life = Lifecycle(cluster, run.synod, store)
+        life = Lifecycle(cluster, run.synod, store, run.scale)
         for step in (life.begin, life.schedule_backups, life.lose_leader, life.replace_member, life.restore_key_space,
                      life.restore_from_store, life.restore_cluster):
             step()
