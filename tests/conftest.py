@@ -14,7 +14,7 @@ from collections.abc import Generator, Iterator
 import pytest
 
 from tests.harness import cargo
-from tests.harness.checks import Missing, need
+from tests.harness.checks import WORKERS_PER_CORE, Missing, need
 from tests.harness.installs import locked
 from tests.harness.network import isolate
 from tests.harness.options import PROTOCOLS, SCALES
@@ -74,14 +74,12 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 
     config.hook.pytest_deselected(items=[it for it in items if not is_in_tier(it)])
     items[:] = filter(is_in_tier, items)
-    factor: float = HUGE_TIMEOUT_FACTOR if config.option.tier == "huge" else 1
     if is_worker(config):
-        # Timeouts are meant for a test with a core of its own.
-        factor *= max(1, int(os.environ["PYTEST_XDIST_WORKER_COUNT"]) / len(os.sched_getaffinity(0)))
         # The longest tests start first. The others are mixed, so that those that wait meet those that compute.
         items.sort(key=lambda it: (-timeout(it), random.Random(it.nodeid).random()))
     # A test that runs alone idles the other workers, so those come last, together.
     items.sort(key=lambda it: it.get_closest_marker("alone") is not None)
+    factor = WORKERS_PER_CORE * (HUGE_TIMEOUT_FACTOR if config.option.tier == "huge" else 1)
     for item in items:
         item.add_marker(pytest.mark.timeout(timeout(item) * factor), append=False)
 

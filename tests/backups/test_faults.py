@@ -173,7 +173,7 @@ def test_key_space_is_down(run: Run) -> None:
         eventually(lambda: cluster.run("put", "later", "1"))
         wait_for("backups fail", lambda: "key space orders" in (status(cluster).get("error") or ""))
         count = len(store.points(cluster))
-        eventually(lambda: expect(len(store.points(cluster)) > count, "no further point"), TIMEOUT_SECONDS)
+        eventually(lambda: expect(len(store.points(cluster)) > count, "no further point"))
         await_findings(cluster, "backup-failing")
         destroy(cluster)
         ends(cluster, INCOMPLETE, "key space orders as of", "restore", *store.words(), "--name=n1", "--data-dir=n1",

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect
+from tests.harness.checks import eventually, expect
 from tests.harness.cluster import EXISTING, Cluster
 
 FIRST_PORT = 4000
@@ -18,7 +18,7 @@ def order(cluster: Cluster, done_before: str, *words: str) -> None:
         ended = cluster.attempt(*words)
         expect(ended.returncode == 0 or done_before in ended.stderr, f"`synod {' '.join(words)}`: {ended.stderr}")
 
-    eventually(attempt, TIMEOUT_SECONDS)
+    eventually(attempt)
 
 
 def create(cluster: Cluster, port: int) -> None:
@@ -49,11 +49,11 @@ def grow(cluster: Cluster, name: str) -> None:
 
 
 def drain(cluster: Cluster, name: str) -> None:
-    eventually(lambda: cluster.run("member", "drain", name), TIMEOUT_SECONDS)
+    eventually(lambda: cluster.run("member", "drain", name))
 
 
 def plan(cluster: Cluster) -> Any:
-    return eventually(lambda: cluster.read("cluster", "plan"), TIMEOUT_SECONDS)
+    return eventually(lambda: cluster.read("cluster", "plan"))
 
 
 def shares(cluster: Cluster) -> dict[str, int]:
@@ -62,7 +62,7 @@ def shares(cluster: Cluster) -> dict[str, int]:
 
 
 def apply(cluster: Cluster) -> None:
-    eventually(lambda: cluster.run("cluster", "apply"), TIMEOUT_SECONDS)
+    eventually(lambda: cluster.run("cluster", "apply"))
 
 
 def await_placed(cluster: Cluster) -> dict[str, int]:
@@ -72,4 +72,4 @@ def await_placed(cluster: Cluster) -> dict[str, int]:
         expect(not found["has_begun"] and not found["moves"], f"the plan does not end: {found}")
         return {it["name"]: it["key_spaces"] for it in found["members"]}
 
-    return eventually(placed, TIMEOUT_SECONDS)
+    return eventually(placed)

@@ -116,7 +116,7 @@ def test_any_two_of_five(run: Run) -> None:
         for load in loads:
             load.stop()
         expect_reported(cluster, 3)
-        eventually(lambda: expect_chunks(cluster, 3), TIMEOUT_SECONDS)
+        eventually(lambda: expect_chunks(cluster, 3))
         destroy(cluster, hosts(cluster, "team")[0])
         expect_all(loads)
 

@@ -7,7 +7,7 @@ import time
 
 from tests.cluster.key_spaces import FIRST_PORT, create, delete
 from tests.cluster.writers import Counter
-from tests.harness.checks import TIMEOUT_SECONDS, eventually
+from tests.harness.checks import eventually
 from tests.harness.cluster import EXISTING, Cluster
 from tests.harness.run import Run
 
@@ -20,7 +20,7 @@ def disturb(cluster: Cluster, chance: random.Random, loses_disk: bool) -> None:
     time.sleep(chance.random())
     cluster.kill(victim)
     if loses_disk:
-        eventually(lambda: cluster.run("member", "replace", victim), TIMEOUT_SECONDS)
+        eventually(lambda: cluster.run("member", "replace", victim))
         cluster.wipe(victim)
         cluster.own_flags[victim] = [EXISTING]
     cluster.relaunch(victim)

@@ -72,7 +72,7 @@ class Etcd:
                 raise
             assert found == KEYS
 
-        eventually(attempt, TIMEOUT_SECONDS)
+        eventually(attempt)
 
 
 def fill(cluster: Cluster) -> None:
@@ -131,7 +131,7 @@ def test_loads(run: Run, factor: int) -> None:
 
     def upload(number: int) -> None:
         content = Content(f"object {number}", 8 * MIB)
-        eventually(lambda: cluster.gateway(busiest).store(f"{BUCKET}/{number % 8}", content), TIMEOUT_SECONDS)
+        eventually(lambda: cluster.gateway(busiest).store(f"{BUCKET}/{number % 8}", content))
 
     def describe(_: int) -> None:
         with wire.Connection(cluster.broker(busiest)) as connection:
@@ -305,5 +305,5 @@ def test_stalled_clients(run: Run, clients: Callable[[Cluster], Clients]) -> Non
             for _ in range(STALLED_CLIENTS):
                 stalled.enter_context(contextlib.closing(stall()))
             # A stalled download keeps its place for a minute.
-            eventually(read, TIMEOUT_SECONDS)
+            eventually(read)
         expect_within_budget(run, cluster)

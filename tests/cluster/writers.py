@@ -102,7 +102,7 @@ class Watcher(Background):
         """It has seen each acknowledged write once."""
         acknowledged = set(writer.acknowledged)
         eventually(lambda: expect(not (missed := acknowledged - set(self.seen)),
-                                  f"the watcher missed {len(missed)} events: {sorted(missed)[:5]}"), TIMEOUT_SECONDS)
+                                  f"the watcher missed {len(missed)} events: {sorted(missed)[:5]}"))
         seen = list(self.seen)
         expect(len(seen) == len(set(seen)), "the watcher saw an event twice")
 

@@ -107,7 +107,7 @@ class Changes:
             expect(not self.cluster.is_listed(name), f"{name} stays: {removed.stderr}")
 
         try:
-            self.while_killing(lambda: eventually(is_removed, TIMEOUT_SECONDS))
+            self.while_killing(lambda: eventually(is_removed))
             expect(process.wait(TIMEOUT_SECONDS) == REMOVED, f"{name} was removed, and ends with {process.returncode}")
         finally:
             process.kill()
@@ -184,7 +184,7 @@ def test_recovery(run: Run) -> None:
                 lacking = [name for name in own | others if mark_of(contents[name]) not in held]
                 expect(not lacking, f"{node} lacks {len(lacking)} files: {cluster.stores()}")
 
-        eventually(has_three_copies, TIMEOUT_SECONDS)
+        eventually(has_three_copies)
         check_files(own | others)
         eventually(lambda: expect(set(cluster.report("lost")["lost"]) == gone, "`synod files lost` lists other files"))
         for name in gone:

@@ -8,7 +8,7 @@ import time
 from collections.abc import Iterable, Iterator
 
 from tests.files.disk import BLOCK_BYTES, MARK_BYTES, copies, mark_of
-from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect, in_parallel
+from tests.harness.checks import eventually, expect, in_parallel
 from tests.harness.cluster import BUCKET, DISK_BYTES, Cluster
 from tests.harness.run import Run
 from tests.harness.s3 import KIB, MIB, Content, Outcome, hash_of
@@ -69,7 +69,7 @@ def test_paused(run: Run) -> None:
         eventually(lambda: others_have(len(body) - 1))
         cluster.processes["n1"].send_signal(signal.SIGSTOP)
         upload.send([body[-1:]])
-        eventually(lambda: others_have(0), TIMEOUT_SECONDS)
+        eventually(lambda: others_have(0))
         cluster.processes["n1"].send_signal(signal.SIGCONT)
         response = upload.response().expect(503, "a put whose chunks were freed")
         run.say(response.texts("Message")[0])
@@ -132,7 +132,7 @@ def test_full(run: Run) -> None:
             gateways[0].delete(f"{BUCKET}/{content.seed}")
         began, again = time.monotonic(), [Content(f"again-{number}", size) for number in range(len(deleted) // 2)]
         for content in again:
-            eventually(lambda: gateways[1].store(f"{BUCKET}/{content.seed}", content), TIMEOUT_SECONDS)
+            eventually(lambda: gateways[1].store(f"{BUCKET}/{content.seed}", content))
         run.say(f"full after {len(stored)} files; {len(again)} new ones {time.monotonic() - began:.0f} s after deletes")
         for content in kept + again:
             gateways[2].expect_content(f"{BUCKET}/{content.seed}", content)

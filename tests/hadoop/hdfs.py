@@ -60,7 +60,7 @@ class Hdfs:
         for number in range(data_nodes):
             addresses = {f"dfs.datanode.{it}address": f"{HOST}:{next(ports)}" for it in ("", "http.", "ipc.")}
             self.spawn(f"data-node-{number}", DATA_NODE, {**shared, **addresses})
-        eventually(lambda: self.expect_ready(data_nodes), TIMEOUT_SECONDS)
+        eventually(lambda: self.expect_ready(data_nodes))
 
     def expect_ready(self, data_nodes: int) -> None:
         self.fail_if(any(it.poll() is not None for it in self.processes))

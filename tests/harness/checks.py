@@ -8,8 +8,10 @@ import time
 from collections.abc import Callable, Iterable
 from typing import TypeVar
 
+# Timeouts are meant for a test with a core of its own.
+WORKERS_PER_CORE = max(1, int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", 1)) / len(os.sched_getaffinity(0)))
 # Only ends programs that hang.
-TIMEOUT_SECONDS = 300
+TIMEOUT_SECONDS = round(300 * WORKERS_PER_CORE)
 POLL_SECONDS = 0.2
 # Most attempts start a client, which takes processor time from the nodes. So a long wait makes fewer of them.
 SLOW_POLL_SECONDS = 1
@@ -48,7 +50,7 @@ def expect(condition: bool, what: str) -> None:
         raise Failed(what)
 
 
-def eventually(attempt: Callable[[], T], seconds: float = TIMEOUT_SECONDS / 3) -> T:
+def eventually(attempt: Callable[[], T], seconds: float = TIMEOUT_SECONDS) -> T:
     """Retries an attempt until it no longer raises `Failed`."""
     began = CLOCK.now()
     while True:
@@ -62,7 +64,7 @@ def eventually(attempt: Callable[[], T], seconds: float = TIMEOUT_SECONDS / 3) -
 
 def wait_for(what: str, probe: Callable[[], object]) -> None:
     """Retries a probe until it returns something that counts as true."""
-    eventually(lambda: expect(bool(probe()), f"not within {TIMEOUT_SECONDS} s: {what}"), TIMEOUT_SECONDS)
+    eventually(lambda: expect(bool(probe()), f"not within {TIMEOUT_SECONDS} s: {what}"))
 
 
 def in_parallel(work: Callable[[T], R], items: Iterable[T], threads: int) -> list[R]:

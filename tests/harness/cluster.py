@@ -350,7 +350,7 @@ class Cluster:
                 ended = self.attempt(*words)
                 expect(until(), f"`synod {' '.join(words)}` has no effect: {ended.returncode}, {ended.stderr}")
 
-        eventually(is_done, TIMEOUT_SECONDS)
+        eventually(is_done)
 
     def create_key(self, user: str) -> AccessKey:
         created = self.read("user", "key", "create", user)
@@ -389,7 +389,7 @@ class Cluster:
 
     def listed(self) -> dict[str, str]:
         """The ids of the members by peer URL, as the cluster lists them."""
-        members = eventually(lambda: self.read("member", "list"), TIMEOUT_SECONDS)["members"]
+        members = eventually(lambda: self.read("member", "list"))["members"]
         return {url: it["member"] for it in members for url in it["peer_urls"]}
 
     def is_listed(self, name: str) -> bool:
@@ -439,7 +439,7 @@ class Cluster:
             is_in_place = all(it.get("misplaced") == 0 for it in status["members"])
             expect(status["healthy"] and status["settled"] and is_in_place, f"copies are not in order: {status}")
 
-        eventually(is_settled, TIMEOUT_SECONDS)
+        eventually(is_settled)
 
     def expect_clean(self) -> None:
         self.await_copies()
@@ -452,4 +452,4 @@ class Cluster:
             expect(status["deleted"] == 0 and all(it.get("chunks") == 0 for it in status["members"]),
                    f"deleted files are not freed: {status}")
 
-        eventually(is_empty, TIMEOUT_SECONDS)
+        eventually(is_empty)

@@ -101,7 +101,7 @@ class Machines:
                    f"the leading master has the workers {workers}")
             return active[0]
 
-        return eventually(leader, TIMEOUT_SECONDS)
+        return eventually(leader)
 
 
 @contextlib.contextmanager

@@ -79,7 +79,7 @@ def kill_each(cluster: Cluster, work: Callable[[], None], check: Callable[[], No
         work()
         cluster.kill(name)
         work()
-        eventually(check, TIMEOUT_SECONDS)
+        eventually(check)
         cluster.start(name)
 
 
@@ -232,4 +232,4 @@ def test_debezium(run: Run) -> None:
             insert()
         with started(worker, run.directory / "connect.log"):
             insert()
-            eventually(are_copied, TIMEOUT_SECONDS)
+            eventually(are_copied)

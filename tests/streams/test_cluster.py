@@ -68,7 +68,7 @@ def findings(cluster: Cluster) -> set[str]:
 
 def apply_plan(cluster: Cluster) -> None:
     eventually(lambda: cluster.run("cluster", "apply"))
-    eventually(lambda: expect(not cluster.read("cluster", "plan")["moves"], "groups still move"), TIMEOUT_SECONDS)
+    eventually(lambda: expect(not cluster.read("cluster", "plan")["moves"], "groups still move"))
 
 
 def remove(cluster: Cluster, name: str) -> None:
@@ -88,7 +88,7 @@ def await_votes(cluster: Cluster, name: str) -> None:
         with leader(cluster.brokers(), "bulk") as connection:
             expect(connection.produce("bulk", batch([b"last"]))[0] == 0, f"{name} does not catch up")
 
-    eventually(append, TIMEOUT_SECONDS)
+    eventually(append)
     cluster.start(other)
 
 

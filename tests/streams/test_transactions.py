@@ -87,7 +87,7 @@ def test_copies_once(run: Run, name: str) -> None:
                 programs[-1].close()
             write()
             # kafkajs tries the dead node again for each message.
-            eventually(lambda: has_copied(sent), TIMEOUT_SECONDS)
+            eventually(lambda: has_copied(sent))
             if victim:
                 cluster.start(victim)
         run.say(f"it was started {len(programs)} times")

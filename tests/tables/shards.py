@@ -4,7 +4,7 @@ import json
 from collections.abc import Iterable
 from typing import Any
 
-from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect, wait_for
+from tests.harness.checks import eventually, expect, wait_for
 from tests.harness.cluster import Cluster
 from tests.tables.client import Item, item
 
@@ -58,7 +58,7 @@ def await_spread(cluster: Cluster, table: str, groups: int) -> Any:
         expect(found["groups"] == groups and is_measured and not is_busy, f"not yet in {groups} groups: {found}")
         return found
 
-    return eventually(has_ended, TIMEOUT_SECONDS)
+    return eventually(has_ended)
 
 
 def await_no_findings(cluster: Cluster, *kinds: str) -> None:
