@@ -1,7 +1,6 @@
 """Takes one cluster, with TLS, users and every kind of data, through its life by the documented commands.
 
 After each step, every node must serve all data, refuse clients without rights on every port, and take new data.
-Below the full size, the nodes take turns at the refusals.
 """
 
 import contextlib
@@ -51,7 +50,7 @@ def slow_network() -> Iterator[None]:
 class Lifecycle:
     """The steps, which follow the procedures in docs/guides/."""
 
-    def __init__(self, cluster: Cluster, first: str, store: Store, scale: float) -> None:
+    def __init__(self, cluster: Cluster, first: str, store: Store) -> None:
         """The nodes begin with the binary `first`."""
         self.cluster, self.old, self.new, self.store = cluster, first, cluster.synod, store
         self.kinds = [kind(cluster) for kind in KINDS]
@@ -60,18 +59,16 @@ class Lifecycle:
         self.topics = next(kind for kind in self.kinds if isinstance(kind, Topics))
         self.feeds = next(kind for kind in self.kinds if isinstance(kind, Feeds))
         self.tables = next(kind for kind in self.kinds if isinstance(kind, Tables))
-        self.names, self.writes, self.is_full = cluster.members, 0, scale >= 1
+        self.names, self.writes = cluster.members, 0
         self.began = time.monotonic()
 
     def check(self, step: str, *, writes: bool = True) -> None:
         """Compares all data once the cluster is healthy, without a second try, and then writes more."""
         eventually(self.is_healthy)
-        nodes = self.cluster.running() if self.writes else []
-        for place, node in enumerate(nodes):
+        for node in self.cluster.running() if self.writes else []:
             for kind in self.kinds:
                 kind.compare(node)
-                if self.is_full or place == self.writes % len(nodes):
-                    kind.check_refusals(node)
+                kind.check_refusals(node)
         if writes:
             for kind in self.kinds:
                 kind.write(self.writes)
@@ -293,7 +290,7 @@ def test_whole(run: Run) -> None:
     need("tc")
     released = release(SECOND_RELEASE)
     with second_synod(run.synod, run.directory) as store, run.secure_nodes(has_own_clocks=True) as cluster:
-        life = Lifecycle(cluster, released, store, run.scale)
+        life = Lifecycle(cluster, released, store)
         for step in (life.begin, life.upgrade, life.restart, life.wrong_clocks, life.schedule_backups,
                      life.replace_member, life.replace_all_disks, life.restore_key_space, life.restore_from_store,
                      life.restore_cluster, life.schedule_backups, life.recover):
@@ -305,7 +302,7 @@ def test_whole(run: Run) -> None:
 def test_small(run: Run) -> None:
     """Three nodes of this binary lose their leader, a disk, a key space, and all disks."""
     with second_synod(run.synod, run.directory) as store, run.secure_nodes(size=3) as cluster:
-        life = Lifecycle(cluster, run.synod, store, run.scale)
+        life = Lifecycle(cluster, run.synod, store)
         for step in (life.begin, life.schedule_backups, life.lose_leader, life.replace_member, life.restore_key_space,
                      life.restore_from_store, life.restore_cluster):
             step()
