@@ -19,8 +19,7 @@ Command = list[str | pathlib.Path]
 # Enough to see the last change of leader.
 LOG_LINES = 30
 # Halves the CPU time of a JVM that runs for a minute. Not for measurements.
-SHORT_LIVED_JVM = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:+UnlockDiagnosticVMOptions",
-                   "-XX:-BytecodeVerificationRemote")
+SHORT_LIVED_JVM = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC")
 # From prctl.h.
 PR_SET_CHILD_SUBREAPER = 36
 
