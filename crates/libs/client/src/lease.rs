@@ -48,12 +48,16 @@ impl Client {
     /// # Errors
     /// [`Error::Unknown`] if the lease may have been revoked.
     pub async fn lease_revoke(&self, lease: i64) -> Result<(), Error> {
+        self.lease_revoke_as(Kind::Once, lease).await
+    }
+
+    pub(crate) async fn lease_revoke_as(&self, kind: Kind, lease: i64) -> Result<(), Error> {
         let request = pb::LeaseRevokeRequest { id: lease };
         let call = |call: Call| {
             let request = call.request(request);
             async move { call.lease().lease_revoke(request).await }
         };
-        self.call(Kind::Once, call).await.map(|_| ())
+        self.call(kind, call).await.map(|_| ())
     }
 
     /// Renews a lease. Returns its time to live in seconds, or `None` if the lease does not exist.

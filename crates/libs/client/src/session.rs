@@ -122,8 +122,7 @@ impl Session {
     /// The session has ended for this client, but the cluster may keep it until its lease expires.
     pub async fn close(&self) -> Result<(), Error> {
         self.handle.core.close();
-        let revoked = self.client().lease_revoke(self.lease()).await;
-        revoked.or_else(|error| if error.is_lease_gone() { Ok(()) } else { Err(error) })
+        self.handle.core.revoke().await
     }
 
     /// Returns the lock of this name. Sends nothing.
@@ -171,6 +170,12 @@ impl Core {
         lock(&self.machine).close(clock::now());
         self.publish();
     }
+
+    /// Safe to repeat: the cluster has chosen the lease's id, so no other lease gets it.
+    async fn revoke(&self) -> Result<(), Error> {
+        let revoked = self.client.lease_revoke_as(Kind::Repeatable, self.lease).await;
+        revoked.or_else(|error| if error.is_lease_gone() { Ok(()) } else { Err(error) })
+    }
 }
 
 impl Drop for Handle {
@@ -179,10 +184,10 @@ impl Drop for Handle {
         let over = matches!(lock(&self.core.machine).state(clock::now()), State::Expired(_));
         self.core.close();
         if !over {
-            let (client, lease) = (self.core.client.clone(), self.core.lease);
+            let core = self.core.clone();
             self.core.client.detach(async move {
                 // If this fails, the lease expires by itself.
-                let _ = client.lease_revoke(lease).await;
+                let _ = core.revoke().await;
             });
         }
     }

@@ -1,16 +1,16 @@
-//! Servers that answer late, are overloaded, or end every watch.
+//! Servers that answer late, lose a request, are overloaded, or end every watch.
 
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
 
 use crate::common::{TestCluster, client_with, within_timeout};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 use synod_access::{Failure, Refused};
 use synod_api::etcdserverpb as pb;
 use synod_api::etcdserverpb::watch_server::{Watch, WatchServer};
-use synod_client::{Client, Error, Options};
+use synod_client::{Client, Error, Options, SessionOptions};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_stream::wrappers::TcpListenerStream;
@@ -69,6 +69,45 @@ async fn a_member_that_hangs_does_not_hold_up_the_others() {
     for _ in 0..4 {
         client.get("k").await.unwrap();
     }
+}
+
+/// Forwards connections to a server. When `loses` is set, the next request breaks its connection instead.
+async fn lossy_path_to(server: SocketAddr, loses: Arc<AtomicBool>) -> SocketAddr {
+    let (listener, address) = listen().await;
+    tokio::spawn(async move {
+        while let Ok((mut client, _)) = listener.accept().await {
+            let mut server = TcpStream::connect(server).await.unwrap();
+            let ((mut requests, mut to_client), (mut answers, mut to_server)) =
+                (client.split(), server.split());
+            let forward_requests = async {
+                let mut buffer = vec![0; 1 << 16];
+                while let Ok(length @ 1..) = requests.read(&mut buffer).await
+                    && !loses.swap(false, Ordering::Relaxed)
+                {
+                    to_server.write_all(&buffer[..length]).await.unwrap();
+                }
+            };
+            tokio::select! {
+                () = forward_requests => {}
+                _ = tokio::io::copy(&mut answers, &mut to_client) => {}
+            }
+        }
+    });
+    address
+}
+
+#[tokio::test]
+async fn a_session_is_closed_although_a_request_is_lost() {
+    let cluster = TestCluster::start().await;
+    let loses = Arc::new(AtomicBool::new(false));
+    let lossy = lossy_path_to(cluster.server.address, loses.clone()).await;
+    let client = Client::connect([lossy.to_string()], Options::default()).unwrap();
+    let options = SessionOptions { ttl_seconds: 3600, ..SessionOptions::default() };
+    let session = client.session(options).await.unwrap();
+    loses.store(true, Ordering::Relaxed);
+    session.close().await.unwrap();
+    assert!(!loses.load(Ordering::Relaxed));
+    assert_eq!(cluster.client.lease_time_to_live(session.lease()).await.unwrap(), None);
 }
 
 #[tokio::test]
