@@ -2,16 +2,16 @@
 
 use super::Failed;
 use super::printer::Printer;
+use super::workers::failed;
 use rustix::process::{Pid, Signal, kill_process};
 use std::process::Stdio;
 use std::time::{Duration, Instant};
-use synod_cli::exit::Exit;
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
 use tokio::time::timeout;
 
-/// Time to live of the holder's session without renewal, in seconds.
-const TTL_SECONDS: &str = "2";
+/// Time to live of the paused holder's session, in seconds. The demonstration waits for it to expire.
+const PAUSED_TTL_SECONDS: u64 = 2;
 /// Time limit for each step. Longer than a session lives and an election takes.
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// Interval at which the progress line is redrawn.
@@ -22,13 +22,15 @@ const DRAWS: usize = 40;
 /// The script of a lock holder. It prints its process id and sequencer and writes a value, and
 /// another one when it reads a line. It writes each value to two keys: to `checked` only if its
 /// claim still exists, to `unchecked` always. It ignores SIGTERM, like a program that is busy.
+/// Writes have ids, so that they are retried after an election.
 const HOLDER: &str = r#"
 trap '' TERM
+txn() { "$synod" --endpoints "$endpoints" --timeout 30 txn "$@" >&2; }
 write() {
-    "$synod" --endpoints "$endpoints" put "demo/$protocol/unchecked" "$1" >&2 || exit 1
-    "$synod" --endpoints "$endpoints" txn \
+    txn --id "unchecked-$1" --then "put demo/$protocol/unchecked $1" || exit 1
+    txn --id "checked-$1" \
         --if "created($SYNOD_LOCK_KEY) = $SYNOD_LOCK_GENERATION" \
-        --then "put demo/$protocol/checked $1" >&2
+        --then "put demo/$protocol/checked $1"
     case $? in 0) echo done;; 1) echo refused;; *) exit 1;; esac
 }
 echo "holds $$ $SYNOD_SEQUENCER"
@@ -57,13 +59,13 @@ pub(super) async fn run(
     printer: &mut Printer,
 ) -> Result<Measured, Failed> {
     let target = Target { endpoints, protocol };
-    let mut first = target.holder(&["first", "late"])?;
+    let mut first = target.holder(PAUSED_TTL_SECONDS, &["first", "late"])?;
     let (first_shell, first_sequencer) = first.holds().await?;
     first.expect("done").await?;
     let processes = [first_shell, first.process()?];
     signal(&processes, Signal::STOP)?;
     let paused = Instant::now();
-    let mut second = target.holder(&["second"])?;
+    let mut second = target.holder(TIMEOUT.as_secs(), &["second"])?;
     let granted = second.holds();
     let (_, second_sequencer) = while_drawing(printer, granted).await?;
     let waited = paused.elapsed();
@@ -108,24 +110,35 @@ struct Target<'a> {
 impl Target<'_> {
     fn synod(&self) -> Result<Command, Failed> {
         let mut command = Command::new(std::env::current_exe().map_err(cannot)?);
-        command.args(["--endpoints", self.endpoints]).kill_on_drop(true);
+        let timeout = TIMEOUT.as_secs().to_string();
+        command.args(["--endpoints", self.endpoints, "--timeout", &timeout]).kill_on_drop(true);
         Ok(command)
     }
 
     /// Starts a process that takes the lock and writes these values.
-    fn holder(&self, values: &[&str]) -> Result<Holder, Failed> {
+    fn holder(&self, ttl_seconds: u64, values: &[&str]) -> Result<Holder, Failed> {
         let own = std::env::current_exe().map_err(cannot)?;
         let lock = format!("demo/{}/paused", self.protocol);
         let mut command = self.synod()?;
         command
-            .args(["lock", "--ttl", TTL_SECONDS, &lock, "--", "sh", "-c", HOLDER, "holder"])
+            .args([
+                "lock",
+                "--ttl",
+                &ttl_seconds.to_string(),
+                &lock,
+                "--",
+                "sh",
+                "-c",
+                HOLDER,
+                "holder",
+            ])
             .args(values)
             .env("synod", own)
             .env("endpoints", self.endpoints)
             .env("protocol", self.protocol)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
-            .stderr(Stdio::null());
+            .stderr(Stdio::piped());
         let mut child = command.spawn().map_err(cannot)?;
         let lines = BufReader::new(child.stdout.take().expect("it is piped")).lines();
         Ok(Holder { child, lines, shell: None })
@@ -179,7 +192,13 @@ impl Holder {
     async fn line(&mut self) -> Result<String, Failed> {
         let line = timeout(TIMEOUT, self.lines.next_line()).await;
         let line = line.map_err(|_| failed("no output in time"))?.map_err(cannot)?;
-        line.ok_or_else(|| failed("it has ended"))
+        if let Some(line) = line {
+            return Ok(line);
+        }
+        let mut log = String::new();
+        let stderr = self.child.stderr.as_mut().expect("it is piped");
+        stderr.read_to_string(&mut log).await.map_err(cannot)?;
+        Err(failed(&format!("it has ended: {}", log.trim())))
     }
 
     async fn expect(&mut self, wanted: &str) -> Result<(), Failed> {
@@ -209,8 +228,4 @@ fn signal(processes: &[Pid], signal: Signal) -> Result<(), Failed> {
 
 fn cannot(error: std::io::Error) -> Failed {
     failed(&error.to_string())
-}
-
-fn failed(why: &str) -> Failed {
-    Failed::new(Exit::Other, format!("a worker failed: {why}"))
 }

@@ -7,18 +7,19 @@ use rustix::process::{Pid, Signal, kill_process_group};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{ExitCode, ExitStatus, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use synod_cli::exit::Exit;
 use tokio::io::AsyncReadExt;
 use tokio::process::{Child, Command};
+use tokio::task::{JoinError, JoinSet};
 
 const WORKERS: u32 = 2;
 /// Number of increments of each worker.
 pub(super) const TURNS: u32 = 60;
 /// Interval at which the progress line is redrawn.
 const REDRAW_INTERVAL: Duration = Duration::from_millis(100);
-/// Time limit for a worker. Longer than the work takes on a very busy machine.
-const WORK_TIMEOUT: Duration = Duration::from_secs(60);
+/// Time limit for one increment. Longer than a lock's session lives and an election takes.
+const TURN_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Flags of a worker process. Only `synod demo` starts it.
 #[derive(Args, Clone, Debug)]
@@ -94,8 +95,8 @@ pub(super) async fn with_synod_lock(
     let file = number.to_string_lossy().into_owned();
     // A shell loop, as a user would write it.
     let text = "for turn in $(seq \"$3\"); do \
-                \"$1\" --endpoints \"$4\" lock demo/number -- \"$1\" demo-work add-one \"$2\" \"$turn\" \
-                || exit 1; done";
+                \"$1\" --endpoints \"$4\" --timeout 30 lock demo/number -- \
+                \"$1\" demo-work add-one \"$2\" \"$turn\" || exit 1; done";
     let worker = || {
         let mut command = Command::new("sh");
         command.args(["-c", text, "worker", &own, &file, &TURNS.to_string(), endpoints]);
@@ -155,11 +156,12 @@ async fn all_end(
     printer: &mut Printer,
 ) -> Result<Tally, Failed> {
     let added = u64::from(WORKERS * TURNS);
-    let mut ends = tokio::task::JoinSet::new();
+    let mut ends = JoinSet::new();
     for worker in workers {
-        ends.spawn(tokio::time::timeout(WORK_TIMEOUT, worker.output()));
+        ends.spawn(worker.output());
     }
     let mut draw = tokio::time::interval(REDRAW_INTERVAL);
+    let (mut seen, mut changed_at) = (0, Instant::now());
     loop {
         tokio::select! {
             ended = ends.join_next() => match ended {
@@ -168,6 +170,11 @@ async fn all_end(
             },
             _ = draw.tick() => {
                 let so_far = usize::try_from(read(number)).unwrap_or(usize::MAX);
+                if so_far != seen {
+                    (seen, changed_at) = (so_far, Instant::now());
+                } else if changed_at.elapsed() > TURN_TIMEOUT {
+                    return Err(failed(&format!("the number stays at {so_far}")));
+                }
                 let all = usize::try_from(added).unwrap_or(usize::MAX);
                 printer.progress(&format!("{so_far} of {all}"), so_far, all);
             }
@@ -176,20 +183,19 @@ async fn all_end(
     Ok(Tally { added, number: read(number) })
 }
 
-type Ended = Result<
-    Result<std::io::Result<(ExitStatus, String)>, tokio::time::error::Elapsed>,
-    tokio::task::JoinError,
->;
-
-fn succeeded(ended: Ended) -> Result<(), Failed> {
-    let failed = |why: String| Failed::new(Exit::Other, format!("a worker failed: {why}"));
-    let output = ended.map_err(|error| failed(error.to_string()))?;
-    let output = output.map_err(|_| failed("it did not end in time".to_owned()))?;
-    let (status, log) = output.map_err(|error| failed(error.to_string()))?;
+fn succeeded(
+    ended: Result<std::io::Result<(ExitStatus, String)>, JoinError>,
+) -> Result<(), Failed> {
+    let output = ended.map_err(|error| failed(&error.to_string()))?;
+    let (status, log) = output.map_err(|error| failed(&error.to_string()))?;
     match status.success() {
         true => Ok(()),
-        false => Err(failed(format!("{status}: {}", log.trim()))),
+        false => Err(failed(&format!("{status}: {}", log.trim()))),
     }
+}
+
+pub(super) fn failed(why: &str) -> Failed {
+    Failed::new(Exit::Other, format!("a worker failed: {why}"))
 }
 
 /// Returns the number in a file, or 0 if it cannot be read.
