@@ -20,6 +20,7 @@ use crate::gateway::{Gateway, Serves};
 use crate::jobs::{self, Inner, JobMetrics, Jobs};
 use crate::limits;
 use crate::network::dial::Dialer;
+use crate::network::pool::Connections;
 use crate::network::sockets::Sockets;
 use crate::scheduler::leader_term::LeaderTerm;
 use crate::scheduler::leadership::LeadershipWatcher;
@@ -68,7 +69,7 @@ impl Engine {
         let handle = runtime.handle().clone();
         let (local, local_streams) = mpsc::channel(limits::LOCAL_STREAMS_QUEUE);
         let leader = peers.leader();
-        let dialer = Dialer::new(peers.clone(), local);
+        let dialer = Dialer::new(peers.clone(), local, handle.clone());
         let sockets = Sockets::new(directories.sockets, dialer.clone(), handle.clone())?;
         let storage =
             Storage::new(access_control.as_node(Context::new(GroupId::DEFAULT)), files.clone());
@@ -77,7 +78,7 @@ impl Engine {
         let sessions = Sessions::new(
             &directories.spill,
             &config,
-            sockets.overrides(),
+            &sockets,
             codec,
             storage,
             topics.clone(),
@@ -91,7 +92,7 @@ impl Engine {
                 dialer: dialer.clone(),
                 leader: leader.clone(),
                 leader_term: leader_term.clone(),
-                connections: Arc::default(),
+                connections: Arc::new(Connections::new(handle.clone())),
                 jobs: Jobs::new(&access_control),
                 access_control,
                 files,

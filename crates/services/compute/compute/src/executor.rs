@@ -69,7 +69,8 @@ impl Worker {
         let tasks = Tasks::new(runtime.clone(), poll_now.clone());
         let environment = sessions.task_environment();
         let cleanup = TaskCleanup::of(&environment);
-        let engine = DefaultExecutionEngine::with_client_pool(Arc::new(Connections::default()));
+        let connections = Arc::new(Connections::new(runtime.clone()));
+        let engine = DefaultExecutionEngine::with_client_pool(connections);
         let executor = Executor::new(
             registration(dialer.store(), threads),
             &work.to_string_lossy(),

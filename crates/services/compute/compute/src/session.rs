@@ -31,6 +31,7 @@ pub(crate) use self::corrections::{common_type, with_final_types};
 use self::memory_pool::SharedPool;
 use crate::config::EngineConfig;
 use crate::limits;
+use crate::network::sockets::Sockets;
 use crate::storage::{Storage, VersionStore, store_url};
 use crate::topics::TopicReader;
 
@@ -50,7 +51,7 @@ impl Sessions {
     pub(crate) fn new(
         spill: &Path,
         engine: &EngineConfig,
-        overrides: EndpointOverrideFn,
+        sockets: &Arc<Sockets>,
         codec: Arc<dyn PhysicalExtensionCodec>,
         storage: Storage,
         topics: Arc<TopicReader>,
@@ -69,9 +70,11 @@ impl Sessions {
             store_url().as_ref(),
             Arc::new(VersionStore { storage: storage.clone(), named: None }),
         );
+        let overrides = sockets.overrides();
         let config = configure(overrides.clone())
             .with_ballista_physical_extension_codec(codec.clone())
             .with_extension(Arc::new(storage))
+            .with_extension(Arc::new(sockets.runtime().clone()))
             .with_extension(topics)
             .with_extension(Arc::new(tables))
             .with_extension(Arc::new(engine.clone()));

@@ -13,6 +13,7 @@ use datafusion::execution::TaskContext;
 use datafusion::physical_plan::{ExecutionPlan, SendableRecordBatchStream};
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
+use tokio::runtime::Handle;
 
 use super::limits::BUFFERED_PIECE_BYTES_MAX;
 use super::rows::Row;
@@ -34,7 +35,9 @@ pub(super) fn read(
             (reader.execute(partition, context.clone())?, large)
         }
     };
-    let (context, connections) = (context.clone(), Arc::<Connections>::default());
+    let engine = context.session_config().get_extension::<Handle>().expect("every session has it");
+    let connections = Arc::new(Connections::new(Handle::clone(&engine)));
+    let context = context.clone();
     let large = stream::iter(large).then(move |it| fetch(it, context.clone(), connections.clone()));
     let batches = small.chain(large.try_flatten().map_err(lost));
     let rows = batches.map(|batch| Row::decode(&batch?));

@@ -13,6 +13,7 @@ use hyper_util::rt::TokioIo;
 use synod_access::{Peers, Service, Stream};
 use synod_consensus::StoreId;
 use tokio::io::{AsyncRead, AsyncWrite, DuplexStream, ReadBuf};
+use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tonic::transport::server::Connected;
 use tonic::transport::{Endpoint, Uri};
@@ -83,6 +84,8 @@ pub(crate) struct Dialer {
 
 struct Inner {
     peers: Arc<dyn Peers>,
+    /// The engine's runtime.
+    runtime: Handle,
     /// Passes streams from this node to its own server.
     local: mpsc::Sender<ByteStream>,
     /// One connection for each node, which multiplexes requests and reconnects by itself. Entries
@@ -91,8 +94,12 @@ struct Inner {
 }
 
 impl Dialer {
-    pub(crate) fn new(peers: Arc<dyn Peers>, local: mpsc::Sender<ByteStream>) -> Self {
-        Self { inner: Arc::new(Inner { peers, local, connections: Mutex::default() }) }
+    pub(crate) fn new(
+        peers: Arc<dyn Peers>,
+        local: mpsc::Sender<ByteStream>,
+        runtime: Handle,
+    ) -> Self {
+        Self { inner: Arc::new(Inner { peers, runtime, local, connections: Mutex::default() }) }
     }
 
     /// Returns this node's store.
@@ -145,6 +152,8 @@ impl Dialer {
     }
 
     fn connect(&self, to: StoreId) -> tonic::transport::Channel {
+        // The caller may be a task, whose threads compute for longer than a ping waits.
+        let _entered = self.inner.runtime.enter();
         let dialer = Arc::downgrade(&self.inner);
         let connector = tower::service_fn(move |_: Uri| {
             let inner = dialer.upgrade();

@@ -66,6 +66,11 @@ impl Sockets {
         Ok(Arc::new(Self { directory, dialer, runtime, listening: Mutex::default() }))
     }
 
+    /// Returns the engine's runtime.
+    pub(crate) fn runtime(&self) -> &Handle {
+        &self.runtime
+    }
+
     /// Returns the function that replaces Ballista's endpoints with sockets of this process.
     pub(crate) fn overrides(self: &Arc<Self>) -> EndpointOverrideFn {
         let sockets = self.clone();
