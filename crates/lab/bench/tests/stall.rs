@@ -98,3 +98,10 @@ fn what_is_not_answered_in_time_counts_as_slow_as_the_limit() {
     assert_eq!(record.answered, 0);
     assert!(record.failed() > 0 && record.from_due.at(0.0) >= limit.mul_f64(0.99));
 }
+
+#[test]
+fn a_closed_loop_measures_an_operation_although_its_warm_up_outlasts_the_run() {
+    let mut settings = settings("watch", Pace::Closed { clients: 1 }, Duration::from_millis(1200));
+    settings.lasts = Duration::from_millis(100);
+    assert_eq!(measure(&settings).failed(), 1);
+}

@@ -26,7 +26,9 @@ pub(super) async fn run(run: Arc<Run>, clients: usize) -> io::Result<()> {
 async fn client(run: Arc<Run>, number: usize) {
     loop {
         let now = Instant::now();
-        if now >= run.ends || run.running.is_stopped() {
+        // Operations of the warm-up may outlast a short run, which would then report nothing.
+        let is_over = now >= run.ends && run.record().from_due.count() > 0;
+        if is_over || run.running.is_stopped() {
             return;
         }
         run.execute(run.draw(), now, number).await;
