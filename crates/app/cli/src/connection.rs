@@ -30,26 +30,35 @@ impl Dial for SettingsByAddress {
 
 /// Creates a client of the endpoints on the command line. It connects when it is first used.
 pub fn connect(global: &Global) -> Result<Client, Problem> {
-    client(&endpoint_settings(global)?, global, global.user.load()?.as_ref())
+    let timeout = connect_timeout(global);
+    client(&endpoint_settings(global, timeout)?, timeout, global, global.user.load()?.as_ref())
+}
+
+/// Giving up early on an endpoint only helps if there is another one.
+fn connect_timeout(global: &Global) -> Duration {
+    if global.endpoints.len() == 1 { global.timeout } else { Options::default().connect_timeout }
 }
 
 /// The endpoints on the command line, by their addresses.
-fn endpoint_settings(global: &Global) -> Result<Vec<(String, ConnectionSettings)>, Problem> {
+fn endpoint_settings(
+    global: &Global,
+    connect_timeout: Duration,
+) -> Result<Vec<(String, ConnectionSettings)>, Problem> {
     let tls = global.tls.load()?;
-    let timeout = Options::default().connect_timeout;
     global
         .endpoints
         .iter()
-        .map(|address| connection_settings(address, tls.as_ref(), timeout))
+        .map(|address| connection_settings(address, tls.as_ref(), connect_timeout))
         .collect()
 }
 
 fn client(
     settings: &[(String, ConnectionSettings)],
+    connect_timeout: Duration,
     global: &Global,
     user: Option<&(String, String)>,
 ) -> Result<Client, Problem> {
-    let options = Options { timeout: global.timeout, ..Options::default() };
+    let options = Options { timeout: global.timeout, connect_timeout, ..Options::default() };
     let addresses = settings.iter().map(|(address, _)| address.clone());
     let settings = SettingsByAddress(settings.iter().cloned().collect());
     let client = Client::connect_with(addresses, options, settings)?;
@@ -80,14 +89,15 @@ pub struct Cluster {
 impl Cluster {
     /// Checks the addresses. Nothing is connected yet.
     pub fn new(global: &Global) -> Result<Self, Problem> {
-        let (settings, user) = (endpoint_settings(global)?, global.user.load()?);
+        let timeout = connect_timeout(global);
+        let (settings, user) = (endpoint_settings(global, timeout)?, global.user.load()?);
         let member = |settings: &(String, ConnectionSettings)| {
-            client(std::slice::from_ref(settings), global, user.as_ref())
+            client(std::slice::from_ref(settings), timeout, global, user.as_ref())
                 .map(|client| (settings.0.clone(), client))
         };
         let members = settings.iter().map(member).collect::<Result<_, _>>()?;
         Ok(Self {
-            client: client(&settings, global, user.as_ref())?,
+            client: client(&settings, timeout, global, user.as_ref())?,
             members,
             user,
             timeout: global.timeout,
@@ -112,7 +122,8 @@ impl Cluster {
     /// A client of one address, which need not be an endpoint, with the same user and TLS settings.
     pub fn client_of(&self, address: &str, global: &Global) -> Result<Client, Problem> {
         let global = Global { endpoints: vec![address.to_owned()], ..global.clone() };
-        client(&endpoint_settings(&global)?, &global, self.user.as_ref())
+        let timeout = Options::default().connect_timeout;
+        client(&endpoint_settings(&global, timeout)?, timeout, &global, self.user.as_ref())
     }
 
     /// Sends a request to one member after the other, each at most once, until one answers.

@@ -8,10 +8,11 @@ mod peers;
 use crate::common::cluster::{Cluster, PROTOCOLS};
 use crate::common::process::SYNOD;
 use crate::common::{POLL_INTERVAL, TIMEOUT, has_etcdctl};
+use rustix::process::Signal;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use synod_testkit::authority::{Authority, Pair, ended};
 
 const ETCDCTL: &str = "/usr/bin/etcdctl";
@@ -167,6 +168,28 @@ fn three_nodes_encrypt_both_ports_and_serve_who_shows_a_certificate() {
             assert_ne!(nobody.code, Some(0), "{nobody:?}");
         }
     }
+}
+
+#[test]
+fn a_command_waits_for_the_slow_handshake_of_its_only_endpoint() {
+    const STALL: Duration = Duration::from_secs(3);
+    let mut setup = TlsCluster::new("raft");
+    setup.start_all();
+    let pair = setup.authority.issue(setup.path(), "client");
+    let address = setup.cluster.nodes[0].client.to_string();
+    let client = TestClient { address, authority: &setup.authority.file, pair: Some(&pair) };
+    let node = setup.cluster.nodes[0].process();
+    node.signal(Signal::STOP);
+    let got = std::thread::scope(|scope| {
+        let asking = scope.spawn(|| client.ask(SYNOD, &["member", "list", "--timeout=60"]));
+        std::thread::sleep(STALL);
+        node.signal(Signal::CONT);
+        asking.join().unwrap()
+    });
+    assert!(
+        !got.said.contains("cannot be reached") && !got.said.contains("does not answer"),
+        "{got:?}"
+    );
 }
 
 /// A node of another authority and a node in plain text are kept out, and both sides say why; as
