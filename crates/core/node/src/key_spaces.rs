@@ -139,6 +139,15 @@ impl NodeHandle {
             let spaces = self.read_key_spaces()?;
             let (command, founded) = match &change {
                 KeySpaceChange::Create { name, port, quota_bytes } => {
+                    // An earlier attempt may still be given up, so a retry must not be told that the key space exists.
+                    if let Some(earlier) = spaces.get(name)
+                        && self.is_being_founded(earlier.group)?
+                    {
+                        match self.await_founding(earlier.group).await {
+                            Err(CreateGroupError::Failed(failure)) => return Err(failure),
+                            _ => continue,
+                        }
+                    }
                     spaces.check_free(name, *port).map_err(refused)?;
                     self.check_port_is_free(*port).await?;
                     let (voting, reachable) = self.candidates()?;

@@ -211,6 +211,12 @@ impl NodeHandle {
         }
     }
 
+    /// Whether a new group, other than that of a restore, waits for its founders.
+    pub(crate) fn is_being_founded(&self, group: GroupId) -> Result<bool, Failure> {
+        let record = self.group_record(group)?.filter(|record| !record.is_restoring);
+        Ok(record.is_some_and(|record| matches!(record.state, GroupState::Founding { .. })))
+    }
+
     /// Waits until the group runs. Gives it up if a founder does not confirm it in time.
     pub(crate) async fn await_founding(&self, group: GroupId) -> Result<(), CreateGroupError> {
         if let Ok(founded) = timeout(FOUNDING_TIMEOUT, self.await_end_of_founding(group)).await {

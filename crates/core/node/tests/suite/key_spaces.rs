@@ -106,6 +106,28 @@ async fn a_key_space_has_its_own_data_until_it_is_deleted() {
     }
 }
 
+/// A key space whose founding is not over may still be given up.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_second_creation_is_refused_only_once_the_key_space_runs() {
+    let env = TestEnv::new(&["a", "b", "c"], Protocol::Raft);
+    let nodes = env.start_all(|_| {}).await;
+    for number in 0..3 {
+        let name = &format!("team-{number}");
+        let create = async |node: &Node| {
+            let result = change(node, creation(name, PORT + number, None)).await;
+            if result == Err(Failure::Refused(Refused::KeySpaces(KeySpaceRefusal::Exists))) {
+                let is_relayed =
+                    node.handle().key_spaces_to_relay().unwrap().iter().any(|it| it.name() == name);
+                let served = node.handle().key_spaces_to_serve().unwrap();
+                assert!(is_relayed || served.iter().any(|it| it.name() == name), "{name}");
+            }
+        };
+        tokio::join!(create(&nodes["a"]), create(&nodes["b"]));
+        port_of(&nodes["c"], name).await;
+    }
+    stop_all(nodes).await;
+}
+
 /// Clients that follow the list of members must not end up in another team's keys.
 /// Waits until a node has ports for so many key spaces. Ports look again only when they are told.
 async fn until_ports(node: &Node, changed: &mut watch::Receiver<u64>, count: usize) {
