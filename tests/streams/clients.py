@@ -40,9 +40,12 @@ class Target:
     mechanism: str = ""
     user: str = ""
     password: str = ""
+    # How long Java's clients wait before they connect to a node again; 0 for their default.
+    backoff_ms: int = 0
 
     def environment(self) -> dict[str, str]:
-        given = {"CA": self.ca, "MECHANISM": self.mechanism, "USER": self.user, "PASSWORD": self.password}
+        given = {"CA": self.ca, "MECHANISM": self.mechanism, "USER": self.user, "PASSWORD": self.password,
+                 "BACKOFF_MS": self.backoff_ms}
         return clean_environment(self.directory) | {f"KAFKA_{name}": str(it) for name, it in given.items() if it}
 
     def librdkafka(self) -> dict[str, str]:

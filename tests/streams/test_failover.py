@@ -19,6 +19,9 @@ DEFAULT_CLIENTS = ("confluent-kafka", "kafka-python", "java")
 CUT_OFF_SECONDS = 15
 # The clients of a paused node wait for their own timeouts, which are up to 60 s, and some do that twice.
 PAUSED_SECONDS = 150
+# Java's clients ask another node for metadata only while they wait to connect to the paused one again. On a busy
+# machine they miss the default of 50 ms, and each miss costs 30 s.
+BUSY_BACKOFF_MS = 1000
 
 
 Fault = Callable[[Cluster, str], contextlib.AbstractContextManager[None]]
@@ -38,10 +41,10 @@ def await_progress(feeds: dict[str, Feed], readers: dict[str, Program], seconds:
     return waits
 
 
-def each_node_in_turn(run: Run, cluster: Cluster, fault: Fault, seconds: float) -> None:
+def each_node_in_turn(run: Run, cluster: Cluster, fault: Fault, seconds: float, backoff_ms: int = 0) -> None:
     """Each client has one partition, so that it needs no connection to the nodes that it must move to."""
     with contextlib.ExitStack() as stack:
-        target, feeds, readers = Target(cluster.brokers(), run.directory), {}, {}
+        target, feeds, readers = Target(cluster.brokers(), run.directory, backoff_ms=backoff_ms), {}, {}
         for name in run.tools or DEFAULT_CLIENTS:
             create_topic(target.brokers, name)
             feeds[name] = stack.enter_context(fed(run, name, target))
@@ -95,4 +98,4 @@ def test_paused(run: Run) -> None:
             cluster.processes[name].send_signal(signal.SIGCONT)
 
     with streams_cluster(run, network=Network()) as cluster:
-        each_node_in_turn(run, cluster, pause, PAUSED_SECONDS)
+        each_node_in_turn(run, cluster, pause, PAUSED_SECONDS, 0 if run.scale >= 1 else BUSY_BACKOFF_MS)

@@ -37,6 +37,9 @@ public class Work {
         String ca = System.getenv("KAFKA_CA"), mechanism = System.getenv("KAFKA_MECHANISM");
         var settings = new HashMap<String, Object>(Map.of("bootstrap.servers", brokers));
         settings.put("security.protocol", (mechanism == null ? "" : "SASL_") + (ca == null ? "PLAINTEXT" : "SSL"));
+        if (System.getenv("KAFKA_BACKOFF_MS") != null) {
+            settings.put("reconnect.backoff.ms", System.getenv("KAFKA_BACKOFF_MS"));
+        }
         if (ca != null) {
             settings.putAll(Map.of("ssl.truststore.type", "PEM", "ssl.truststore.location", ca));
         }
