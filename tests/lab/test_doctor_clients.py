@@ -50,7 +50,8 @@ def expect_first(run: Run, cluster: Cluster, kind: str, since: str = "", **field
     def find() -> Any:
         found = list(itertools.chain(*report(cluster, *[f"--since={since}"] * bool(since))))
         wanted = {"kind": kind, "client": CLIENT, **fields}
-        expect({name: found[0].get(name) for name in wanted} == wanted, f"{wanted} is not first: {found}")
+        expect(bool(found) and {name: found[0].get(name) for name in wanted} == wanted,
+               f"{wanted} is not first: {found}")
         return found[0]
 
     first = eventually(find)

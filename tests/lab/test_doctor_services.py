@@ -109,7 +109,7 @@ def test_stuck_sagas(run: Run, trouble: str) -> None:
 
         def is_first() -> None:
             findings = diagnose(cluster)
-            expect(findings[0]["kind"] == "sagas-stuck" and url in findings[0]["text"], f"{findings}")
+            expect(any(it["kind"] == "sagas-stuck" and url in it["text"] for it in findings[:1]), f"{findings}")
 
         eventually(is_first)
 

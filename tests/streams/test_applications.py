@@ -209,6 +209,12 @@ def test_debezium(run: Run) -> None:
         missing = rows - {json.loads(it.key())["payload"]["id"] for it in changes()}
         expect(not missing, f"{len(missing)} of {len(rows)} rows are missing")
 
+    def add_connector() -> None:
+        # A request that has timed out may have added it, and the next one is then refused.
+        body = {"name": "shop", "config": connector}
+        added = send(f"{CONNECT}/connectors", body, {"Content-Type": "application/json"})
+        expect(send(f"{CONNECT}/connectors/shop")[0] == 200, f"Connect lacks the connector: {added}")
+
     with (secure_cluster(run) as (cluster, client), postgresql(run.directory, "--wal-level=logical") as url,
           psycopg().connect(url, autocommit=True) as connection, following(client, "shop.public.orders") as changes):
         connection.execute("CREATE TABLE orders (id serial PRIMARY KEY)")
@@ -224,9 +230,7 @@ def test_debezium(run: Run) -> None:
                      "database.user": "postgres", "database.dbname": "postgres"}
         with started(worker, run.directory / "connect.log"):
             insert()
-            wait_for("Connect accepts the connector", lambda: send(
-                f"{CONNECT}/connectors", {"name": "shop", "config": connector}, {"Content-Type": "application/json"},
-            )[0] == 201)
+            eventually(add_connector)
             eventually(are_copied)
             kill_each(cluster, insert, are_copied)
             insert()
