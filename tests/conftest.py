@@ -14,7 +14,7 @@ from collections.abc import Generator, Iterator
 import pytest
 
 from tests.harness import cargo
-from tests.harness.checks import WORKERS_PER_CORE, Missing, need
+from tests.harness.checks import WORKERS, WORKERS_PER_CORE, Missing, need
 from tests.harness.installs import locked
 from tests.harness.network import isolate
 from tests.harness.options import PROTOCOLS, SCALES
@@ -74,11 +74,16 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 
     config.hook.pytest_deselected(items=[it for it in items if not is_in_tier(it)])
     items[:] = filter(is_in_tier, items)
+    # A test that runs alone idles the other workers, so those come last, together.
+    alone = [it for it in items if it.get_closest_marker("alone")]
+    shared = [it for it in items if not it.get_closest_marker("alone")]
     if is_worker(config):
         # The longest tests start first. The others are mixed, so that those that wait meet those that compute.
-        items.sort(key=lambda it: (-timeout(it), random.Random(it.nodeid).random()))
-    # A test that runs alone idles the other workers, so those come last, together.
-    items.sort(key=lambda it: it.get_closest_marker("alone") is not None)
+        shared.sort(key=lambda it: (-timeout(it), random.Random(it.nodeid).random()))
+        # Each worker first gets two tests in a row. The second waits for the first, so it must not be a long one.
+        for place in range(1, min(2 * WORKERS, len(shared)), 2):
+            shared.insert(place, shared.pop())
+    items[:] = shared + alone
     factor = WORKERS_PER_CORE * (HUGE_TIMEOUT_FACTOR if config.option.tier == "huge" else 1)
     for item in items:
         item.add_marker(pytest.mark.timeout(timeout(item) * factor), append=False)

@@ -8,8 +8,9 @@ import time
 from collections.abc import Callable, Iterable
 from typing import TypeVar
 
+WORKERS = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", 1))
 # Timeouts are meant for a test with a core of its own.
-WORKERS_PER_CORE = max(1, int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", 1)) / len(os.sched_getaffinity(0)))
+WORKERS_PER_CORE = max(1, WORKERS / len(os.sched_getaffinity(0)))
 # Only ends programs that hang.
 TIMEOUT_SECONDS = round(300 * WORKERS_PER_CORE)
 POLL_SECONDS = 0.2
