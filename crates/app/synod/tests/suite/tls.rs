@@ -186,10 +186,7 @@ fn a_command_waits_for_the_slow_handshake_of_its_only_endpoint() {
         node.signal(Signal::CONT);
         asking.join().unwrap()
     });
-    assert!(
-        !got.said.contains("cannot be reached") && !got.said.contains("does not answer"),
-        "{got:?}"
-    );
+    assert_eq!((got.code, got.out.lines().count()), (Some(0), 3), "{got:?}");
 }
 
 /// A node of another authority and a node in plain text are kept out, and both sides say why; as
