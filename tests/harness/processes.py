@@ -18,8 +18,10 @@ Command = list[str | pathlib.Path]
 
 # Enough to see the last change of leader.
 LOG_LINES = 30
-# Halves the CPU time of a JVM that runs for a minute. Not for measurements.
-SHORT_LIVED_JVM = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC")
+# These save more than half of the CPU time of a JVM that runs for a minute. Not for measurements.
+QUICK_JVM_START = ("-XX:TieredStopAtLevel=1", "-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote",
+                   "-XX:MetaspaceSize=256m")
+SHORT_LIVED_JVM = (*QUICK_JVM_START, "-XX:+UseSerialGC")
 # From prctl.h.
 PR_SET_CHILD_SUBREAPER = 36
 

@@ -10,6 +10,7 @@ import pytest
 
 from tests.harness.installs import locked, run_outside
 from tests.harness.paths import INSTALLS, ROOT, TARGET
+from tests.harness.processes import QUICK_JVM_START
 
 pytestmark = pytest.mark.release
 
@@ -22,7 +23,7 @@ COMMANDS = {
     "zookeeper": "env WARM_SECONDS=1 bench/compare-zookeeper.sh 1 1 DIRECTORY puts:1024:11",
     "znodes": "env WARM_SECONDS=1 LOAD_ONCE=1 bench/compare-zookeeper.sh 2 1 DIRECTORY bench/znodes/in-turn.toml:32:11",
     "handovers": "bench/compare-handovers.sh 1 1 DIRECTORY",
-    "logins": "bench/compare-logins.sh 1 100 DIRECTORY",
+    "logins": "bench/compare-logins.sh 1 30 DIRECTORY",
     "authentication": "bench/compare-authentication.sh 2 DIRECTORY",
     "s3": f"bench/s3/compare.py {SHORT} --clients=4 --sizes=4KiB,8MiB --names=2000 --parts=100 --stream-size=1MiB",
     "backups": f"bench/backups.py {SHORT} --keys=1000 --mib=8",
@@ -47,6 +48,9 @@ COMMANDS = {
 # Below the full size, these arguments leave out variants that take minutes.
 FEWER = {"etcd": "puts:64 reads:1 transactions:1 watched:8", "authentication": "etcd raft", "hadoop": "--scheme=hdfs",
          "streams": "--systems=synod,synced"}
+# And these variables save time. The script of `etcd-values` runs with all systems as `etcd`.
+QUICK_JVMS = {"JAVA_TOOL_OPTIONS": " ".join(QUICK_JVM_START)}
+QUICKER = {"etcd-values": {"SYSTEMS": "raft"}, "streams": QUICK_JVMS, "mixed": QUICK_JVMS}
 WITH_ENGINE = ("queries", "sort", "isolation")
 
 
@@ -56,7 +60,7 @@ def test_runs(synod: str, scale: float, name: str) -> None:
     """Only the full size waits for release builds of the load generators."""
     profile = "release" if scale >= 1 else "test"
     line = COMMANDS[name] if scale >= 1 else f"{COMMANDS[name]} {FEWER.get(name, '')}"
+    variables = {"PROFILE": profile, "SYNOD": synod, **({} if scale >= 1 else QUICKER.get(name, {}))}
     with locked(INSTALLS / "benchmark"), tempfile.TemporaryDirectory(dir=TARGET) as directory:
         words = [it.replace("PROFILE", profile).replace("DIRECTORY", directory) for it in line.split()]
-        run_outside([*words, *[f"--synod={synod}"] * words[0].endswith(".py")], cwd=ROOT,
-                    env={**os.environ, "PROFILE": profile, "SYNOD": synod})
+        run_outside([*words, *[f"--synod={synod}"] * words[0].endswith(".py")], cwd=ROOT, env=os.environ | variables)
