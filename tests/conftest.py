@@ -158,7 +158,7 @@ def scale(request: pytest.FixtureRequest) -> float:
 def synod(request: pytest.FixtureRequest, scale: float) -> str:
     """The path of the binary under test."""
     measures, has_engine = (request.node.get_closest_marker(it) is not None for it in ("release", "engine"))
-    is_release = measures and scale >= 1
+    is_release = (measures and scale >= 1) or (request.config.option.release and not has_engine)
     # An exception that pytest does not know would leave this fixture broken for all later tests.
     with skipping():
         binary = request.config.option.synod or cargo.synod(is_release, has_engine)

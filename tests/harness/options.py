@@ -16,6 +16,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     add = parser.getgroup("synod").addoption
     add("--tier", choices=list(SCALES), default="long", help="which tests run, and at what size; default: long")
     add("--synod", type=os.path.abspath, metavar="BINARY", help="test this binary, and build none")
+    add("--release", action="store_true", help="test the release build, except where the engine is needed")
     add("--consensus", choices=(*PROTOCOLS, "both"), help="default: both in `huge`, otherwise one for each test")
     add("--seed", type=int, default=1, help="chooses nodes, keys, orders and each test's protocol; default: 1")
     add("--scale", type=float, help="factor for sizes and rounds; default: 1 in `huge`, otherwise 0.1")
