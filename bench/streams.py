@@ -305,7 +305,10 @@ def write_to_all(system: System, topics: list[str], each: int) -> None:
     for topic in topics:
         for partition in range(each):
             producer.produce(topic, b"x", partition=partition, on_delivery=lambda error, _: errors.append(error))
-    if producer.flush(TIMEOUT_SECONDS) or any(errors):
+    waiting = len(producer)
+    while 0 < (left := producer.flush(TIMEOUT_SECONDS)) < waiting:
+        waiting = left
+    if left or any(errors):
         raise SystemExit(f"cannot write to every partition: {next(filter(None, errors), 'no response')}")
 
 
