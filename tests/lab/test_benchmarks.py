@@ -23,7 +23,7 @@ COMMANDS = {
     "zookeeper": "env WARM_SECONDS=1 bench/compare-zookeeper.sh 1 1 DIRECTORY puts:1024:11",
     "znodes": "env WARM_SECONDS=1 LOAD_ONCE=1 bench/compare-zookeeper.sh 2 1 DIRECTORY bench/znodes/in-turn.toml:32:11",
     "handovers": "bench/compare-handovers.sh 1 1 DIRECTORY",
-    "logins": "bench/compare-logins.sh 1 30 DIRECTORY",
+    "logins": "bench/compare-logins.sh 1 100 DIRECTORY",
     "authentication": "bench/compare-authentication.sh 2 DIRECTORY",
     "s3": f"bench/s3/compare.py {SHORT} --clients=4 --sizes=4KiB,8MiB --names=2000 --parts=100 --stream-size=1MiB",
     "backups": f"bench/backups.py {SHORT} --keys=1000 --mib=8",
