@@ -126,10 +126,13 @@ async function platformatic() {
     const transactional = { serializers: stringSerializers, idempotent: true, transactionalId: argument };
     const producer = new Producer({ ...settings, ...transactional });
     await (await producer.beginTransaction()).cancel();
-    const messages = await consumer.consume({ ...reading, autocommit: false });
-    // The library would fetch from the committed offsets again, and also deliver the messages that it has buffered.
-    consumer.on("consumer:group:join", () => process.exit(1));
-    for await (const message of messages) {
+    const copied = new Map();
+    for await (const message of await consumer.consume({ ...reading, autocommit: false })) {
+      // The library can fetch an offset twice, when a partition's leader changes or the consumer joins again.
+      if (message.offset <= (copied.get(message.partition) ?? -1n)) {
+        continue;
+      }
+      copied.set(message.partition, message.offset);
       await copy(
         message,
         () => producer.beginTransaction(),
