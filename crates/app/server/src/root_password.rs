@@ -122,17 +122,24 @@ pub(crate) fn operator_event(request: &str, result: AuditResult) -> AuditEvent {
     AuditEvent { user: None, address: None, request, resource, result }
 }
 
-/// Whether authentication is or was enabled in the accounts by which this node decides. Group 0 keeps all its history.
+/// Whether authentication is or was enabled in the accounts by which this node decides.
 fn was_enabled(node: &NodeHandle) -> Result<bool, String> {
     let unreadable = |error: &dyn std::fmt::Display| format!("the users and roles: {error}");
-    let known = node.accounts().version();
+    let settings = node.accounts().read().settings().clone();
+    if settings.was_enabled() {
+        return Ok(true);
+    }
+    // An older release may have disabled it without a trace, except in the history that group 0 still has.
     let meta = node.reader(&Context::new(GroupId::META)).map_err(|error| unreadable(&error))?;
     let mut range = Range::of(KeyRange::single(settings_key()));
     while let Some(found) = meta.range(&range).map_err(|error| unreadable(&error))?.keys.pop() {
         let then = Accounts::of_records([(found.key, found.value)]);
         let then = then.map_err(|error| unreadable(&error))?;
-        if then.settings().enabled && then.settings().version <= known {
+        if then.settings().enabled && then.settings().version <= settings.version {
             return Ok(true);
+        }
+        if found.mod_revision <= meta.compact_revision() {
+            break;
         }
         range.revision = Some(Revision(found.mod_revision.0 - 1));
     }

@@ -34,6 +34,14 @@ pub struct Settings {
     pub token_secret: [u8; 32],
 }
 
+impl Settings {
+    /// Whether authentication is or was enabled.
+    #[must_use]
+    pub fn was_enabled(&self) -> bool {
+        self.enabled || self.version > self.revision
+    }
+}
+
 impl Default for Settings {
     fn default() -> Self {
         let (required, root_since, token_secret) = (0, 0, [0; 32]);

@@ -178,7 +178,9 @@ impl Change {
             settings.token_secret = secret;
         }
         if let Self::Continue { after } = self {
-            settings.version = settings.version.max(*after);
+            let skipped = after.saturating_sub(settings.version);
+            settings.version += skipped;
+            settings.revision += skipped;
         }
         settings.version += 1;
         if *self != Self::Enable {
@@ -382,6 +384,8 @@ impl Change {
             Self::Disable if !enabled => return Ok(None),
             Self::Disable => {
                 settings.enabled = false;
+                // For `Settings::was_enabled`: unlike `Enable`, `Found` counts in both numbers.
+                settings.version = version.max(settings.revision + 1);
                 return Ok(Some(Vec::new()));
             }
         };
@@ -543,6 +547,21 @@ mod tests {
         assert!(!readable(&world));
         world.grant("ann", "reader");
         assert!(readable(&world));
+    }
+
+    #[test]
+    fn only_authentication_leaves_the_trace_that_it_was_enabled() {
+        let mut world = World::default();
+        world.user("root");
+        world.grant("root", "root");
+        for change in [Change::Disable, Change::Continue { after: 100 }] {
+            world.change(change).unwrap();
+            assert!(!world.accounts.settings().was_enabled());
+        }
+        for change in [Change::Enable, Change::Disable, Change::Continue { after: 200 }] {
+            world.change(change).unwrap();
+            assert!(world.accounts.settings().was_enabled());
+        }
     }
 
     #[test]

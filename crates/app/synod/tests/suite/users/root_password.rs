@@ -81,6 +81,33 @@ fn the_flag_changes_no_account_and_warns_when_it_does_not_hold() {
 }
 
 #[test]
+fn the_flag_needs_no_history() {
+    for was_enabled in [true, false] {
+        let mut cluster = Cluster::plan(PROTOCOLS[0], &["n1"]);
+        let for_tests = ["--test-cluster".to_owned()];
+        if was_enabled {
+            launch_with_root(&mut cluster, 0, ROOT_PASSWORD, &for_tests);
+            cluster.nodes[0].process().wait_for("ready ");
+            as_root(&cluster, &["auth", "disable"]);
+        } else {
+            cluster.launch_with(0, &[&cluster.arguments(0), &for_tests[..]].concat());
+            cluster.nodes[0].process().wait_for("ready ");
+        }
+        // Each record of the cluster time but the first compacts group 0.
+        let step = ["cluster", "clock", "step", "1h"];
+        for command in [&["user", "add", "bob", "--no-password"], &step, &step] {
+            assert_eq!(code(&cluster.endpoints(), command), 0, "{command:?}");
+        }
+        cluster.nodes[0].stop();
+        launch_with_root(&mut cluster, 0, ROOT_PASSWORD, &for_tests);
+        let is_ready = cluster.nodes[0].process().wait_for_or_end("ready ").is_some();
+        assert_eq!(is_ready, was_enabled, "{}", cluster.nodes[0].process().said());
+        let text = if was_enabled { "has no effect" } else { "secures only a new cluster" };
+        wait_for_log(&mut cluster.nodes[0], &format!("--root-password-file {text}"));
+    }
+}
+
+#[test]
 fn the_flag_keeps_no_port_closed() {
     let mut cluster = Cluster::plan(PROTOCOLS[0], &["n1"]);
     start_with_root(&mut cluster);
