@@ -2,6 +2,7 @@
 
 import hashlib
 import os
+import pathlib
 import subprocess
 
 from tests.harness.cargo import THIRD_RELEASE, release
@@ -31,6 +32,11 @@ def digest(cluster: Cluster, topic: str) -> bytes:
     leaders(cluster.brokers(), topic)
     command = Target(cluster.brokers(), cluster.directory).kcat("-Ceq", "-t", topic, "-p0", "-Xcheck.crcs=true")
     return hashlib.sha256(subprocess.check_output(command, timeout=TIMEOUT_SECONDS)).digest()
+
+
+def invert_byte(path: pathlib.Path, offset: int) -> None:
+    with open(path, "r+b") as file:
+        os.pwrite(file.fileno(), bytes([os.pread(file.fileno(), 1, offset)[0] ^ 0xFF]), offset)
 
 
 def test_conversion(run: Run) -> None:
@@ -90,15 +96,18 @@ def test_damage(run: Run) -> None:
     with streams_cluster(run, FLUSH_SOON) as cluster:
         create_topic(cluster.brokers(), "t")
         fill(cluster, "t", 32 * MIB)
-        before, victim = digest(cluster, "t"), cluster.name_of(leaders(cluster.brokers(), "t")[0])
-        eventually(lambda: expect(used_bytes(cluster, victim, "extents") > 16 * MIB, "no messages are in extents"))
-        [segment] = (cluster.directory / victim).rglob("extents/*")
-        with open(segment, "r+b") as file:
-            file.seek(MIB)
-            file.write(b"changed")
-        same(digest(cluster, "t"), before)
-        expect(f"{segment.parent.name}/{segment.name} is damaged" in (cluster.directory / f"{victim}.log").read_text(),
-               "the log does not name the file")
+        before = digest(cluster, "t")
+        while True:
+            victim = cluster.name_of(leaders(cluster.brokers(), "t")[0])
+            eventually(lambda: expect(used_bytes(cluster, victim, "extents") > 16 * MIB, "no messages are in extents"))
+            [segment] = (cluster.directory / victim).rglob("extents/*")
+            invert_byte(segment, MIB)
+            same(digest(cluster, "t"), before)
+            if f"{segment.parent.name}/{segment.name} is damaged" in (cluster.directory / f"{victim}.log").read_text():
+                break
+            # A new cluster is still spreading its leaders, so another node may have served the read.
+            expect(leaders(cluster.brokers(), "t")[0] != cluster.broker(victim), "the log does not name the file")
+            invert_byte(segment, MIB)
         eventually(lambda: expect(not segment.exists() and used_bytes(cluster, victim, "extents") > 16 * MIB,
                                   "the replica is not replaced"))
         eventually(lambda: cluster.run("cluster", "health"))
