@@ -146,11 +146,12 @@ async function platformatic() {
   async function consume() {
     stream = await consumer.consume(reading);
     stream.on("data", (message) => print(message.partition, message));
-    // If a dead node's partitions get different leaders, the library asks the dead node again and ends the stream.
-    // The last error depends on whether that node is still listed.
+    // If a node's partitions get different leaders, the library asks that node again and ends the stream.
+    // The last error depends on whether that node runs, and is still listed.
     stream.on("error", async (error) => {
       const last = error.message.startsWith("fetch failed") ? error.errors.at(-1) : undefined;
-      if (!last?.message.startsWith("Cannot find broker") && last?.cause?.code !== "ECONNREFUSED") {
+      const isDead = last?.message.startsWith("Cannot find broker") || last?.cause?.code === "ECONNREFUSED";
+      if (!isDead && !last?.errors?.some((it) => it.apiId === "NOT_LEADER_OR_FOLLOWER")) {
         throw error;
       }
       console.error(`consuming again after: ${last.message}`);
