@@ -35,6 +35,9 @@ FLAGS = ("--test-cluster", "--flush-bytes=65536", "--cache-bytes=1048576")
 DAYS, DAYS_MIN = 365, 60
 RENEWAL_DAYS = 60
 TEN_YEARS = "87600h"
+# A node samples the revision of each group at each step of the clock, and keeps the history of 11 samples. It may miss
+# a step that follows another closely.
+STEPS_THROUGH_HISTORY = 15
 # The flag that switches each expiry off, a figure that must then grow, and the clients that make it grow.
 EXPIRIES = {
     "sagas": (f"--saga-keep-finished={TEN_YEARS}", "records of sagas", Sagas),
@@ -84,6 +87,14 @@ class Ageing:
         self.cluster.run("user", "delete", day.name)
         self.cluster.run("role", "delete", day.name)
         self.cluster.run("cluster", "clock", "step", "24h")
+
+    def shorten_history(self) -> None:
+        """Makes the end of this day compact all history.
+
+        Nodes also take samples in real time, so they would keep the history of more days when days pass quickly.
+        """
+        for _ in range(STEPS_THROUGH_HISTORY):
+            self.cluster.run("cluster", "clock", "step", "1s")
 
     def await_certificates(self, count: int) -> None:
         """Waits until each node presents its certificate of this number. Clients keep their CA file."""
@@ -178,6 +189,8 @@ class Ageing:
                     if end - WEEK < number <= end:
                         for node in set(NODES) - {RESTARTED}:
                             note(week, node, self.measure(node))
+                    if end - WEEK <= number < end:
+                        self.shorten_history()
                 self.end_day(day)
                 if number % RENEWAL_DAYS == 0:
                     self.await_certificates(1 + number // RENEWAL_DAYS)
