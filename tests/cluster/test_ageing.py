@@ -21,7 +21,7 @@ from tests.backups.stores import PORT as STORE_PORT
 from tests.cluster.ageing_days import HOME, KINDS, WEEK, Day, Files, Keys, Kind, Sagas
 from tests.cluster.lifecycle_data import add_user
 from tests.harness.checks import eventually, expect
-from tests.harness.cluster import CLIENT_PORT, KAFKA_PORT, PEER_PORT, ROOT_USER, Cluster
+from tests.harness.cluster import CLIENT_PORT, KAFKA_PORT, ROOT_USER, Cluster
 from tests.harness.machines import served_certificate
 from tests.harness.run import Run
 from tests.sagas.api import send
@@ -51,8 +51,6 @@ NOISE = {"records": (1.0, 5.0), "threads": (1.0, 5.0), "resident MiB": (1.1, 3.0
          "restart MiB read": (1.25, 1.0),
          # A pool keeps as many as the last backups have used at once, which depends on timing.
          "connections to the backup store": (1.0, 16.0),
-         # A service connects to a peer when it first needs it, and keeps the connection: two peers, in both directions.
-         "connections of peers": (1.0, 4.0),
          # A node's writer ends after five idle seconds, so a slow machine has a new one each day, and a fast one hardly
          # any. Writers that stayed would also show as leases.
          "records of metadata of files, kind 0x20 w": (1.0, 30.0)}
@@ -141,8 +139,7 @@ class Ageing:
         # If their number grows, this tells which.
         print(f"  descriptors of {node}: {sorted(kinds.items())}")
         pooled = kinds.pop(f"any to {STORE_PORT}, state {ESTABLISHED}", 0)
-        peers = sum(kinds.pop(f"{it}, state {ESTABLISHED}", 0) for it in (f"any to {PEER_PORT}", f"{PEER_PORT} to any"))
-        return {"descriptors": kinds.total(), "connections to the backup store": pooled, "connections of peers": peers}
+        return {"descriptors": kinds.total(), "connections to the backup store": pooled}
 
     def measure(self, node: str) -> dict[str, float]:
         login = self.get(node, "v3/auth/authenticate", {"name": ROOT_USER[0], "password": ROOT_USER[1]})
