@@ -185,10 +185,12 @@ class Ageing:
                 day = self.begin_day(number)
                 for work in [pool.submit(kind.live, day) for kind in kinds]:
                     work.result()
+                # Each day, because the first requests of each kind take memory, which would look like growth.
+                figures = {node: self.measure(node) for node in NODES if node != RESTARTED}
                 for end, week in zip(ends, weeks, strict=True):
                     if end - WEEK < number <= end:
-                        for node in set(NODES) - {RESTARTED}:
-                            note(week, node, self.measure(node))
+                        for node, of_node in figures.items():
+                            note(week, node, of_node)
                     if end - WEEK <= number < end:
                         self.shorten_history()
                 self.end_day(day)
