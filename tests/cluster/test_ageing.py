@@ -243,7 +243,7 @@ def grown_with_age(run: Run, kinds: Sequence[type[Kind]], days: int, *flags: str
 @pytest.mark.consensus("raft")
 @pytest.mark.timeout(3600)
 def test_nothing_grows(run: Run) -> None:
-    """No figure grows between day 180 and day 365. The caches fill in the first months, so every tier takes a year."""
+    """No figure grows beyond `NOISE` from day 180 to day 365. Caches fill for months, so every tier takes a year."""
     grown = grown_with_age(run, KINDS, DAYS)
     expect(not grown, "\n".join(["the cluster grows with its age:", *grown]))
 
