@@ -5,7 +5,6 @@ import fcntl
 import os
 import pathlib
 import random
-import re
 import shutil
 import signal
 import tempfile
@@ -17,9 +16,10 @@ from tests.harness import cargo
 from tests.harness.checks import WORKERS, WORKERS_PER_CORE, Missing, need
 from tests.harness.installs import locked
 from tests.harness.network import isolate
-from tests.harness.options import PROTOCOLS, SCALES
+from tests.harness.options import PROTOCOLS, SCALES, parse_part
 from tests.harness.paths import INSTALLS
 from tests.harness.processes import adopt_orphans, end_of, kill_descendants, logs_below
+from tests.harness.repeats import kept_logs
 from tests.harness.run import Run
 
 # Timeouts are meant for the smaller tiers.
@@ -72,8 +72,10 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         marker = item.get_closest_marker("timeout")
         return float(marker.args[0] if marker else config.getini("timeout"))
 
-    config.hook.pytest_deselected(items=[it for it in items if not is_in_tier(it)])
-    items[:] = filter(is_in_tier, items)
+    part = parse_part(config.option.part)
+    selected = [item for item in items if is_in_tier(item) and part.has(item)]
+    config.hook.pytest_deselected(items=[item for item in items if item not in selected])
+    items[:] = selected
     # A test that runs alone idles the other workers, so those come last, together.
     alone = [it for it in items if it.get_closest_marker("alone")]
     shared = [it for it in items if not it.get_closest_marker("alone")]
@@ -117,7 +119,8 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
     """Adds the end of each log to the report of a failure, and keeps the whole logs."""
     report = yield
     if report.failed and report.when == "call":
-        directory, kept = item.stash[DIRECTORY], INSTALLS / "logs" / re.sub(r"[^\w.-]+", "_", item.nodeid)
+        directory = item.stash[DIRECTORY]
+        kept = kept_logs(item)
         shutil.rmtree(kept, ignore_errors=True)
         for log in logs_below(directory):
             copy = kept / log.relative_to(directory)

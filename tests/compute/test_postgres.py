@@ -9,7 +9,7 @@ from collections.abc import Iterator
 import pytest
 
 from tests.compute.tools import BUILD, SOURCES, add_user, postgres_url, psql, psql_command, run_program, sql, store
-from tests.harness.checks import TIMEOUT_SECONDS, expect, wait_for
+from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect, wait_for
 from tests.harness.cluster import BUCKET, POSTGRES_PORT, Cluster
 from tests.harness.installs import java_programs, python_packages
 from tests.harness.processes import clean_environment, output_of, peak_bytes
@@ -78,9 +78,9 @@ def test_psql(run: Run) -> None:
         for user in (("analyst", "wrong"), ("unknown", "wrong")):
             assert "password authentication failed" in psql(postgres_url(cluster, user=user), "SELECT 1")
         assert "needs TLS" in psql(url.replace("verify-full", "disable"), "SELECT 1")
-        wait_for("the refusals are audited", lambda: all(
+        eventually(lambda: expect(all(
             any(it in log.read_text() for log in cluster.directory.glob("n*/audit.log"))
-            for it in ("postgres/Login", "topic=other")))
+            for it in ("postgres/Login", "topic=other")), "the refusals are not audited"))
 
 
 def test_drivers(run: Run) -> None:

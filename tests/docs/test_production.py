@@ -26,6 +26,8 @@ from tests.harness.paths import ROOT
 from tests.harness.s3 import KIB, AccessKey, Content, Gateway
 from tests.zookeeper.installs import kazoo
 
+pytestmark = pytest.mark.awaits_data
+
 AS_APP = "set -a; . ./billing.env; "
 KCAT = ("kcat -b $KAFKA_BOOTSTRAP_SERVERS -X security.protocol=$KAFKA_SECURITY_PROTOCOL "
         "-X ssl.ca.location=$KAFKA_SSL_CA_LOCATION -X sasl.mechanism=$KAFKA_SASL_MECHANISM "

@@ -3,11 +3,15 @@
 import json
 import pathlib
 
+import pytest
+
 from tests.etcd.installs import BUILD, SOURCES, users
 from tests.harness.checks import eventually, wait_for
 from tests.harness.cluster import Cluster
 from tests.harness.installs import go_program
 from tests.harness.processes import Command, free_ports, output, started
+
+pytestmark = pytest.mark.awaits_data
 
 # The zone `synod.test` below the default prefix. The last part of a key only tells records apart.
 ZONE = "/skydns/test/synod"

@@ -2,11 +2,15 @@
 
 import pathlib
 
+import pytest
+
 from tests.etcd.installs import BUILD, SOURCES
 from tests.harness.checks import Fatal, wait_for
 from tests.harness.cluster import Cluster
 from tests.harness.installs import go_program
 from tests.harness.processes import started
+
+pytestmark = pytest.mark.awaits_data
 
 
 def test_kubernetes(cluster: Cluster, directory: pathlib.Path) -> None:

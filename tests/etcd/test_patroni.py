@@ -13,10 +13,14 @@ import subprocess
 import time
 from typing import Any
 
+import pytest
+
 from tests.etcd.installs import users
 from tests.harness.checks import Fatal, need, wait_for
 from tests.harness.cluster import Cluster
 from tests.harness.processes import free_ports, output, started
+
+pytestmark = pytest.mark.awaits_data
 
 # The shortest that Patroni accepts. Without a renewal for so long, the primary loses its role.
 TTL_SECONDS = 20

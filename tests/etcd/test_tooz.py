@@ -2,9 +2,13 @@
 
 import pathlib
 
+import pytest
+
 from tests.etcd.installs import SOURCES, users
 from tests.harness.cluster import Cluster
 from tests.harness.processes import output_of
+
+pytestmark = pytest.mark.awaits_data
 
 
 def test_tooz(cluster: Cluster, directory: pathlib.Path) -> None:

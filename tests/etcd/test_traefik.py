@@ -5,10 +5,14 @@ import http.server
 import pathlib
 import threading
 
+import pytest
+
 from tests.etcd.installs import users
 from tests.harness.checks import eventually, wait_for
 from tests.harness.cluster import Cluster
 from tests.harness.processes import Command, free_ports, started
+
+pytestmark = pytest.mark.awaits_data
 
 
 class Service(http.server.BaseHTTPRequestHandler):

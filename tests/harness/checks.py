@@ -25,6 +25,10 @@ class Failed(Exception):
     """Something is not as the documentation says. `eventually` retries it."""
 
 
+class TimedOut(Failed):
+    """Something is late, which a busy machine can explain. Never raised for wrong or missing data."""
+
+
 class Fatal(Exception):
     """A failure that waiting cannot repair, such as a process that has ended."""
 
@@ -51,21 +55,32 @@ def expect(condition: bool, what: str) -> None:
         raise Failed(what)
 
 
+def expect_in_time(condition: bool, what: str) -> None:
+    if not condition:
+        raise TimedOut(what)
+
+
 def eventually(attempt: Callable[[], T], seconds: float = TIMEOUT_SECONDS) -> T:
     """Retries an attempt until it no longer raises `Failed`."""
     began = CLOCK.now()
+    # Outlives the attempt, so that `repeats.py` finds it if a timeout ends the wait.
+    last_failed_check = None
     while True:
         try:
             return attempt()
-        except Failed:
+        except Failed as failure:
+            if not isinstance(failure, TimedOut):
+                last_failed_check = failure
             if (waited := CLOCK.now() - began) > seconds:
+                if last_failed_check not in (None, failure):
+                    failure.add_note(f"an earlier attempt: {last_failed_check}")
                 raise
             time.sleep(min(max(POLL_SECONDS, waited / 10), SLOW_POLL_SECONDS))
 
 
 def wait_for(what: str, probe: Callable[[], object]) -> None:
-    """Retries a probe until it returns something that counts as true."""
-    eventually(lambda: expect(bool(probe()), f"not within {TIMEOUT_SECONDS} s: {what}"))
+    """Retries a probe of progress until it returns something that counts as true. For data, use `eventually`."""
+    eventually(lambda: expect_in_time(bool(probe()), f"not within {TIMEOUT_SECONDS} s: {what}"))
 
 
 def in_parallel(work: Callable[[T], R], items: Iterable[T], threads: int) -> list[R]:

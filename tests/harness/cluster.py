@@ -14,7 +14,17 @@ from types import EllipsisType
 from typing import Any
 
 from tests.harness.cargo import Release
-from tests.harness.checks import TIMEOUT_SECONDS, Fatal, eventually, expect, need, wait_for
+from tests.harness.checks import (
+    TIMEOUT_SECONDS,
+    Failed,
+    Fatal,
+    TimedOut,
+    eventually,
+    expect,
+    expect_in_time,
+    need,
+    wait_for,
+)
 from tests.harness.network import Host, Network
 from tests.harness.paths import TESTS
 from tests.harness.s3 import ANY_KEY, MIB, AccessKey, Gateway
@@ -226,7 +236,7 @@ class Cluster:
         def is_ready(name: str) -> None:
             if self.processes[name].poll() is not None:
                 raise Fatal(f"{name} ended with {self.processes[name].returncode}")
-            expect("ready " in (self.directory / f"{name}.out").read_text(), f"{name} is not ready")
+            expect_in_time("ready " in (self.directory / f"{name}.out").read_text(), f"{name} is not ready")
 
         for name in names:
             eventually(lambda: is_ready(name))
@@ -331,8 +341,9 @@ class Cluster:
     def run(self, *words: str, **options: Any) -> str:
         """Runs a client command that must succeed. Returns what it prints."""
         ended = self.attempt(*words, **options)
-        expect(ended.returncode == 0, f"`synod {' '.join(words)[:200]}`: {ended.returncode}, {ended.stdout[:2000]}"
-                                      f"{ended.stderr}")
+        if ended.returncode != 0:
+            kind = TimedOut if "no answer in time" in ended.stderr and not ended.stdout else Failed
+            raise kind(f"`synod {' '.join(words)[:200]}`: {ended.returncode}, {ended.stdout[:2000]}{ended.stderr}")
         return ended.stdout
 
     def read(self, *words: str, **options: Any) -> Any:
@@ -374,7 +385,7 @@ class Cluster:
         """Waits until a node leads the group behind a port."""
         def find() -> str:
             roles = self.roles(port)
-            expect("leader" in roles.values(), f"no node leads: {roles}")
+            expect_in_time("leader" in roles.values(), f"no node leads: {roles}")
             return next(name for name, role in roles.items() if role == "leader")
 
         return eventually(find)

@@ -27,6 +27,8 @@ from tests.streams.test_backups import restore
 from tests.streams.test_rights import add_user, target
 from tests.streams.test_topics import only_result
 
+pytestmark = pytest.mark.awaits_data
+
 USER = ("application", "its password")
 # The topics of Kafka's word count.
 INPUT, OUTPUT = "streams-plaintext-input", "streams-wordcount-output"

@@ -5,12 +5,16 @@ import re
 import subprocess
 import tarfile
 
+import pytest
+
 from tests.harness.checks import expect
 from tests.harness.installs import built, run_outside
 from tests.harness.processes import clean_environment
 from tests.harness.run import Run
 from tests.streams.installs import BUILD, SOURCES, library, python
 from tests.streams.nodes import streams_cluster
+
+pytestmark = pytest.mark.awaits_data
 
 # Only grows.
 PASSING = SOURCES / "kafka-python-passing.txt"

@@ -3,6 +3,8 @@
 import collections
 import pathlib
 
+import pytest
+
 from tests.harness.checks import expect
 from tests.harness.cluster import BUCKET
 from tests.harness.installs import maven_libraries
@@ -12,6 +14,8 @@ from tests.streams.audit import numbered
 from tests.streams.clients import Target, producer
 from tests.streams.installs import BUILD, SOURCES
 from tests.streams.wire import create_topic
+
+pytestmark = pytest.mark.awaits_data
 
 # Of `programs/spark/pom.xml`.
 SPARK_VERSION = "4.3"

@@ -6,6 +6,8 @@ import re
 import shlex
 import subprocess
 
+import pytest
+
 from tests.harness.checks import TIMEOUT_SECONDS, expect
 from tests.harness.paths import ROOT
 from tests.harness.run import Run
@@ -17,6 +19,8 @@ from tests.streams.test_basics import for_each
 from tests.streams.test_kills import stable
 from tests.streams.transactional import Transactional
 from tests.streams.wire import batch, leader, now_ms
+
+pytestmark = pytest.mark.awaits_data
 
 # `fill`, `join` and `leave` are done by a producer and by a consumer of the group `g`.
 SCRIPT = """

@@ -16,6 +16,8 @@ from tests.harness.run import Run
 from tests.zookeeper.installs import BUILD, SOURCES, in_python, java
 from tests.zookeeper.servers import servers_of, zookeeper_cluster
 
+pytestmark = pytest.mark.awaits_data
+
 # Rounds of the recipes between two kills.
 ROUNDS_BETWEEN = 20
 # Ephemeral znodes of one session: deleting them takes seconds.
