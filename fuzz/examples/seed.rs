@@ -5,7 +5,7 @@ use std::{fs, io};
 
 fn main() -> io::Result<()> {
     for target in synod_fuzz_targets::TARGETS {
-        let corpus = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus").join(target.name);
+        let corpus = Path::new("corpus").join(target.name);
         fs::create_dir_all(&corpus)?;
         for (number, seed) in (target.seeds)().iter().enumerate() {
             fs::write(corpus.join(format!("seed-{number}")), seed)?;

@@ -138,8 +138,10 @@ class Budget:
         for name in filters:
             assert ": test" in output_of([built["executable"], "--list", name]), f"{folder} has no test {name}"
         home = os.path.dirname(built["manifest_path"])
+        binary = pathlib.Path(built["executable"]).parents[1] / "synod"
+        from_cargo = {"CARGO_MANIFEST_DIR": home, "CARGO_BIN_EXE_synod": str(binary)}
         subprocess.run([built["executable"], "--include-ignored", *filters], check=True, cwd=home,
-                       env={**os.environ, **variables, "CI": "true", "CARGO_MANIFEST_DIR": home})
+                       env={**os.environ, **variables, "CI": "true", **from_cargo})
 
     def example(self, *selection: str, arguments: Sequence[str]) -> None:
         words = [self.profile(), *selection]

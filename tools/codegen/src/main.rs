@@ -35,7 +35,8 @@ fn main() -> Result<(), Box<dyn Error>> {
 }
 
 fn workspace_path(path: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(path)
+    let package = std::env::var_os("CARGO_MANIFEST_DIR").expect("Cargo starts this program");
+    Path::new(&package).join("../..").join(path)
 }
 
 fn generated(name: &str) -> PathBuf {

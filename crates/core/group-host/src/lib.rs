@@ -97,5 +97,5 @@ pub use tuning::Tuning;
 
 #[test]
 fn the_modules_import_each_other_in_no_cycle() {
-    synod_testkit::module_cycles::assert_none(env!("CARGO_MANIFEST_DIR"));
+    synod_testkit::module_cycles::assert_none();
 }

@@ -62,7 +62,10 @@ pub(crate) const ACCOUNTS: Target = Target {
 
 /// The backups that the tests of `synod-backup` keep of each format.
 fn goldens() -> Vec<std::path::PathBuf> {
-    let tests = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../core/backup/tests");
+    // The tests and the programs in `fuzz/` run at different depths of the checkout.
+    let current = std::env::current_dir().unwrap();
+    let mut candidates = current.ancestors().map(|root| root.join("crates/core/backup/tests"));
+    let tests = candidates.find(|tests| tests.is_dir()).expect("this runs in a checkout");
     let mut all: Vec<_> = fs::read_dir(tests).unwrap().map(|entry| entry.unwrap().path()).collect();
     all.retain(|directory| directory.join("chunks").is_dir());
     all.sort();

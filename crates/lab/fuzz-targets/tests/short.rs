@@ -68,7 +68,8 @@ fn mutate(input: &mut Vec<u8>, other: &[u8], random: &mut SplitMix64) {
 fn run(target: &Target, input: &[u8]) -> bool {
     let accepted = panic::catch_unwind(|| (target.run)(input));
     if HAS_PANICKED.load(Ordering::SeqCst) {
-        let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join(target.name);
+        let file =
+            std::env::current_exe().unwrap().with_file_name(format!("{}.input", target.name));
         fs::write(&file, input).unwrap();
         panic!("{} fails on the input in {}", target.name, file.display());
     }
@@ -114,7 +115,7 @@ fn no_input_makes_a_parser_panic() {
 
 #[test]
 fn libfuzzer_has_every_target() {
-    let fuzz = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../fuzz");
+    let fuzz = Path::new("../../../fuzz");
     let manifest = fs::read_to_string(fuzz.join("Cargo.toml")).unwrap();
     for Target { name, .. } in TARGETS {
         let path = format!("fuzz_targets/{name}.rs");

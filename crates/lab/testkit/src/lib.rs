@@ -9,6 +9,7 @@
 pub mod address;
 #[cfg(feature = "tls")]
 pub mod authority;
+mod binary;
 mod budget;
 #[cfg(feature = "etcd-file")]
 pub mod etcd_member;
@@ -19,4 +20,5 @@ pub mod oracle;
 #[cfg(feature = "zookeeper")]
 pub mod zookeeper;
 
+pub use binary::synod_binary;
 pub use budget::budget;

@@ -10,10 +10,10 @@ use std::path::Path;
 /// The top-level modules that each one imports.
 type Imports = BTreeMap<String, BTreeSet<String>>;
 
-/// Fails if the top-level modules of the library in `manifest_directory` import each other in a cycle.
-pub fn assert_none(manifest_directory: &str) {
+/// Fails if the top-level modules of the library under test import each other in a cycle.
+pub fn assert_none() {
     let mut files = BTreeMap::new();
-    read_sources(&Path::new(manifest_directory).join("src"), "", &mut files);
+    read_sources(Path::new("src"), "", &mut files);
     let imports = imports(&files);
     assert!(imports.values().any(|modules| !modules.is_empty()), "the scan finds imports");
     assert_eq!(find_cycle(imports), None, "move what these modules share into one of its own");

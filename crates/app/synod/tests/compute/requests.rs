@@ -2,7 +2,6 @@
 //! a job, by its gRPC API.
 
 use crate::common::cluster::Cluster;
-use crate::common::process::SYNOD;
 use datafusion::arrow::array::{ArrayRef, RecordBatch};
 use datafusion::arrow::buffer::Buffer;
 use datafusion::arrow::ipc::reader::StreamDecoder;
@@ -15,6 +14,7 @@ use synod_compute::wire::{
 };
 use synod_etcd_server::proto::etcdserverpb::MemberListRequest;
 use synod_etcd_server::proto::etcdserverpb::cluster_client::ClusterClient;
+use synod_testkit::synod_binary;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
@@ -34,7 +34,7 @@ pub struct CommandOutput {
 
 /// Runs the command line against these members.
 pub fn synod(endpoints: &[String], arguments: &[&str]) -> CommandOutput {
-    let mut command = Command::new(SYNOD);
+    let mut command = Command::new(synod_binary());
     command.arg("--endpoints").arg(endpoints.join(","));
     let output = command.args(arguments).output().unwrap();
     let text = |bytes| String::from_utf8(bytes).unwrap();

@@ -112,7 +112,7 @@ fn assert_private(path: &Path) {
 /// The sample was written when this format was new.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_released_backup_can_be_restored() {
-    let golden = concat!(env!("CARGO_MANIFEST_DIR"), "/../../core/backup/tests/golden");
+    let golden = "../../core/backup/tests/golden";
     let mut cluster = Cluster::plan(PROTOCOLS[1], &["n1"]);
     restore(&cluster, golden, &["--bump-revision=0"]);
     assert_private(&cluster.nodes[0].data);

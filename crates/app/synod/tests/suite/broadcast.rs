@@ -4,13 +4,13 @@
 
 use crate::common::cluster::Cluster;
 use crate::common::command::synod;
-use crate::common::process::SYNOD;
 use crate::common::running::Running;
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
+use synod_testkit::synod_binary;
 
 /// Starts to listen at one member, and waits until that has begun.
 fn listen(endpoint: &str, messages: usize) -> Running {
@@ -19,7 +19,7 @@ fn listen(endpoint: &str, messages: usize) -> Running {
 
 /// The same, with the further lines of its stderr.
 fn listen_with_notices(endpoint: &str, messages: usize) -> (Running, Receiver<String>) {
-    let mut command = Command::new(SYNOD);
+    let mut command = Command::new(synod_binary());
     command.args(["--endpoints", endpoint, "--timeout", "60", "broadcast", "listen", "news"]);
     command.args(["--messages", &messages.to_string()]);
     let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();

@@ -4,11 +4,10 @@ use serde_json::Value;
 use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
-
-const SYNOD: &str = env!("CARGO_BIN_EXE_synod");
+use synod_testkit::synod_binary;
 
 fn chaos(directory: &Path, arguments: &[&str]) -> Output {
-    let mut command = Command::new(SYNOD);
+    let mut command = Command::new(synod_binary());
     command.args(["chaos", "--output=json", "--dir"]).arg(directory).args(arguments);
     command.output().expect("the binary starts")
 }
@@ -33,7 +32,7 @@ fn a_cluster_survives_faults_and_leaves_no_data() {
 fn a_command_finds_the_cluster_and_decides_the_exit_code() {
     let directory = tempfile::tempdir().unwrap();
     let script = r#""$0" --timeout 60 put greeting hello && exit 42"#;
-    let flags = ["--nodes=1", "--faults=none", "--", "sh", "-c", script, SYNOD];
+    let flags = ["--nodes=1", "--faults=none", "--", "sh", "-c", script, synod_binary()];
     assert_eq!(report(&chaos(directory.path(), &flags), 42)["command_exit_code"], 42);
 }
 

@@ -1,15 +1,13 @@
 //! `synod demo` succeeds, shows all chapters, and leaves no files behind.
 
 use std::process::Command;
+use synod_testkit::synod_binary;
 
 #[test]
 fn the_demonstration_shows_what_it_says_and_leaves_nothing_behind() {
     let temporary = tempfile::tempdir().unwrap();
-    let output = Command::new(env!("CARGO_BIN_EXE_synod"))
-        .arg("demo")
-        .env("TMPDIR", temporary.path())
-        .output()
-        .unwrap();
+    let output =
+        Command::new(synod_binary()).arg("demo").env("TMPDIR", temporary.path()).output().unwrap();
     let told = String::from_utf8(output.stdout).unwrap();
     let complained = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{}: {complained}\n{told}", output.status);

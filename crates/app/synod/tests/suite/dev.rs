@@ -2,7 +2,6 @@
 
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
-use crate::common::process::SYNOD;
 use crate::common::{POLL_INTERVAL, TIMEOUT, until_some};
 use rustix::process::{Pid, Signal, kill_process};
 use std::fs::File;
@@ -12,6 +11,7 @@ use std::process::{Child, Command, ExitStatus, Output, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Instant;
 use synod_testkit::address::starting;
+use synod_testkit::synod_binary;
 
 /// Two ports for each of five nodes.
 const PORTS: u16 = 10;
@@ -60,7 +60,7 @@ impl Drop for Dev {
 }
 
 fn command(root: &Path, port: u16, flags: &[&str]) -> Command {
-    let mut command = Command::new(SYNOD);
+    let mut command = Command::new(synod_binary());
     command.arg("dev").arg("--data-dir").arg(root).args(["--base-port", &port.to_string()]);
     command.args(flags);
     command
@@ -80,7 +80,7 @@ pub(crate) fn free_ports() -> u16 {
 /// Runs a client command at a node.
 fn ask(port: u16, words: &[&str]) -> Output {
     let endpoint = format!("127.0.0.1:{port}");
-    Command::new(SYNOD).args(words).args(["--endpoints", &endpoint]).output().unwrap()
+    Command::new(synod_binary()).args(words).args(["--endpoints", &endpoint]).output().unwrap()
 }
 
 /// Repeats a client command until it prints a text.

@@ -11,10 +11,7 @@ use synod_testkit::etcdctl::Etcdctl;
 use synod_testkit::etcdctl_session::{assert_same, converse};
 
 /// What a real etcd made the same `etcdctl` print.
-const RECORD: &str = concat!(
-    env!("CARGO_MANIFEST_DIR"),
-    "/../../services/etcd/etcd-server/tests/golden/etcdctl.txt"
-);
+const RECORD: &str = "../../services/etcd/etcd-server/tests/golden/etcdctl.txt";
 
 #[test]
 fn every_node_of_a_raft_cluster_makes_etcdctl_print_what_etcd_does() {

@@ -3,7 +3,6 @@
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
 use crate::common::cluster::Cluster;
-use crate::common::process::SYNOD;
 use crate::common::running::{Running, text};
 use crate::common::teams::{Team, assert_ends};
 use crate::common::until_some;
@@ -17,6 +16,7 @@ use std::process::{Command, Output, Stdio};
 use synod_api::synod::files::v1::files_client::FilesClient;
 use synod_api::synod::files::v1::put_request::{End, Start, Step};
 use synod_api::synod::files::v1::{GetRequest, Name, PutRequest};
+use synod_testkit::synod_binary;
 use tonic::Code;
 use tonic::transport::Endpoint;
 
@@ -51,7 +51,7 @@ impl Shell {
     }
 
     fn command(&self, line: &str) -> Command {
-        let mut command = Command::new(SYNOD);
+        let mut command = Command::new(synod_binary());
         command.args(["--endpoints", &self.cluster.endpoints().join(","), "--timeout", "60"]);
         command.args(line.split(' ')).current_dir(self.path(""));
         command

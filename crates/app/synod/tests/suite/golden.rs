@@ -4,19 +4,19 @@
 
 use crate::common::cluster::Cluster;
 use crate::common::command::json;
-use crate::common::process::SYNOD;
 use crate::common::teams::{Team, at};
 use crate::common::until_some;
 use std::process::Command;
 use synod_testkit::address;
+use synod_testkit::synod_binary;
 
-const SAMPLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/version-4.tar.gz");
+const SAMPLE: &str = "tests/golden/version-4.tar.gz";
 
 #[test]
 fn a_data_directory_of_version_4_opens_whole() {
     let mut cluster = Cluster::plan("raft", &["n1"]);
     let directory = cluster.directory.path().to_owned();
-    let unpacked = Command::new("tar").args(["-xzf", SAMPLE]).current_dir(&directory).status();
+    let unpacked = Command::new("tar").args(["-xzf", SAMPLE, "-C"]).arg(&directory).status();
     assert!(unpacked.unwrap().success());
     let (mut arguments, broker) = (cluster.arguments(0), address::free().to_string());
     arguments.retain(|it| !it.starts_with("--initial-cluster="));
@@ -36,7 +36,7 @@ fn a_data_directory_of_version_4_opens_whole() {
     assert_eq!(std::fs::read_to_string(&file).unwrap(), lines.concat());
 
     let consume = |flag: &str| {
-        let mut command = Command::new(SYNOD);
+        let mut command = Command::new(synod_binary());
         command.args(["consume", "events", "--to-end", "--timeout=60", flag]);
         command.args(["--bootstrap-server", &broker]).output().unwrap().stdout
     };

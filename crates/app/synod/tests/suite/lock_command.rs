@@ -2,10 +2,10 @@
 
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
-use crate::common::process::SYNOD;
 use crate::common::running::{TestNode, send, text};
 use rustix::process::Signal;
 use std::io::Write;
+use synod_testkit::synod_binary;
 
 #[test]
 fn a_command_runs_under_the_lock_and_its_code_is_passed_on() {
@@ -133,7 +133,7 @@ fn a_holder_that_was_paused_past_its_lease_writes_nothing() {
             "lock",
             &name,
             "--",
-            SYNOD,
+            synod_binary(),
             "--timeout",
             "60",
             "--endpoints",

@@ -7,10 +7,11 @@ use crate::common::{POLL_INTERVAL, TIMEOUT};
 use serde_json::Value;
 use std::process::{Command, Output};
 use std::time::Instant;
+use synod_testkit::synod_binary;
 
 fn synod(cluster: &Cluster, endpoints: &[String], arguments: &[&str]) -> Output {
     assert!(!cluster.nodes.is_empty());
-    let mut command = Command::new(env!("CARGO_BIN_EXE_synod"));
+    let mut command = Command::new(synod_binary());
     command.arg("--endpoints").arg(endpoints.join(",")).args(["--output", "json"]);
     command.args(arguments).output().unwrap()
 }
@@ -158,7 +159,7 @@ fn a_benchmark_that_nobody_listens_to_tidies_up() {
     let cluster = Cluster::start(PROTOCOLS[0]);
     let (reader, writer) = std::io::pipe().unwrap();
     drop(reader);
-    let mut command = Command::new(env!("CARGO_BIN_EXE_synod"));
+    let mut command = Command::new(synod_binary());
     command.arg("--endpoints").arg(cluster.endpoints().join(","));
     command.args(["bench", "--workload", "puts", "--clients", "1", "--seconds", "1"]);
     // On a busy machine the figures are not to be believed, and the exit code says so.
@@ -175,7 +176,7 @@ fn a_benchmark_that_nobody_listens_to_tidies_up() {
 fn a_closed_standard_error_does_not_change_the_exit_code() {
     let (reader, writer) = std::io::pipe().unwrap();
     drop(reader);
-    let mut command = Command::new(env!("CARGO_BIN_EXE_synod"));
+    let mut command = Command::new(synod_binary());
     command.args(["sql", "--file", "/no/such/file"]).stderr(writer);
     assert_eq!(command.status().unwrap().code(), Some(2));
 }

@@ -168,10 +168,7 @@ fn a_saga_is_compensated_and_an_open_one_survives_its_leader_and_a_restore() {
 /// The sample was written when its format was new. Its open transaction is prepared for ten years, and calls nothing.
 #[test]
 fn the_first_backup_with_sagas_is_restored() {
-    let cluster = restored(&format!(
-        "{}/../../core/backup/tests/golden_with_sagas",
-        env!("CARGO_MANIFEST_DIR")
-    ));
+    let cluster = restored("../../core/backup/tests/golden_with_sagas");
     await_shown(&cluster, 0, "order-1", "step 02 was refused");
     await_shown(&cluster, 0, "order-2", "http://127.0.0.1:9001/stock/return");
     assert_eq!(json(&at(&cluster, 0, &["saga", "list"]))[0]["gid"], "order-2");

@@ -4,7 +4,6 @@
 
 use crate::common::cluster::Cluster;
 use crate::common::command::{json, synod};
-use crate::common::process::SYNOD;
 use crate::common::running::{Running, text};
 use crate::common::until_some;
 use rustix::process::Signal;
@@ -15,6 +14,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
 use synod_testkit::address;
+use synod_testkit::synod_binary;
 
 /// Saves its arguments, its token and its properties file with the mode, and runs `THEN`.
 const SPARK_SUBMIT: &str = r#"#!/bin/sh
@@ -65,7 +65,7 @@ impl Setup {
 
     /// A command whose only endpoint is the first node.
     fn command(&self, line: &str) -> Command {
-        let mut command = Command::new(SYNOD);
+        let mut command = Command::new(synod_binary());
         command.args(["--endpoints", &self.cluster.endpoints()[0], "--timeout", "60"]);
         command.args(line.split(' ')).env_clear().env("PATH", "/usr/bin:/bin");
         command.env("SPARK_HOME", self.path("")).env("JAVA_HOME", self.path(""));

@@ -7,9 +7,8 @@ use std::net::TcpListener;
 use std::os::unix::ffi::OsStringExt;
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
+use synod_testkit::synod_binary;
 use tempfile::TempDir;
-
-const SYNOD: &str = env!("CARGO_BIN_EXE_synod");
 
 /// `--flag=value` for a node that listens at free ports.
 fn node_arguments(directory: &TempDir) -> Vec<String> {
@@ -30,7 +29,7 @@ struct Running {
 
 impl Running {
     fn start(arguments: &[String]) -> Self {
-        Self::spawn(Command::new(SYNOD).args(arguments))
+        Self::spawn(Command::new(synod_binary()).args(arguments))
     }
 
     fn spawn(command: &mut Command) -> Self {
@@ -75,7 +74,7 @@ impl Drop for Running {
 /// How a start ends that is refused. Its stdin is closed, which must not be why it ends.
 fn refused(arguments: &[&str]) -> Output {
     let arguments = arguments.iter().filter(|argument| **argument != "--exit-with-stdin");
-    Command::new(SYNOD).args(arguments).stdin(Stdio::null()).output().unwrap()
+    Command::new(synod_binary()).args(arguments).stdin(Stdio::null()).output().unwrap()
 }
 
 fn text(output: &Output) -> String {
@@ -151,7 +150,7 @@ fn nothing_listens_beyond_loopback_unless_the_operator_says_so() {
 fn called_etcd_it_takes_etcds_flags_and_refuses_what_nobody_knows() {
     let directory = tempfile::tempdir().unwrap();
     let etcd = directory.path().join("etcd");
-    std::os::unix::fs::symlink(SYNOD, &etcd).unwrap();
+    std::os::unix::fs::symlink(synod_binary(), &etcd).unwrap();
     let unknown = Command::new(&etcd).arg("--no-such-flag").output().unwrap();
     assert_eq!(unknown.status.code(), Some(2));
     assert!(text(&unknown).contains("--no-such-flag"));
@@ -227,7 +226,7 @@ fn a_configuration_file_decides_where_the_data_is() {
         data.display()
     );
     std::fs::write(&file, content).unwrap();
-    let mut command = Command::new(SYNOD);
+    let mut command = Command::new(synod_binary());
     command.args(["etcd", "--exit-with-stdin", "--name=other", "--config-file"]).arg(&file);
     let mut node = Running::spawn(command.current_dir(&directory));
     node.line("ready ");
@@ -244,7 +243,7 @@ fn a_node_that_was_started_without_its_configuration_file_continues() {
     let mut arguments = member_arguments(&directory);
     Running::start(&arguments).line("ready ");
     arguments.push(format!("--config-file={}", file.display()));
-    let mut command = Command::new(SYNOD);
+    let mut command = Command::new(synod_binary());
     let mut node = Running::spawn(command.args(&arguments).current_dir(&directory));
     node.line("ready ");
     assert_eq!(node.stop(), Some(0));
@@ -267,7 +266,7 @@ fn the_service_manager_learns_that_a_node_serves() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("notify");
     let socket = std::os::unix::net::UnixDatagram::bind(&path).unwrap();
-    let mut command = Command::new(SYNOD);
+    let mut command = Command::new(synod_binary());
     // Variables of other programs may have values that are not UTF-8.
     command.env("OTHER", std::ffi::OsString::from_vec(vec![0xff])).env("ETCD_LOG_LEVEL", "");
     command.args(member_arguments(&directory)).env("NOTIFY_SOCKET", &path);
@@ -281,7 +280,7 @@ fn the_service_manager_learns_that_a_node_serves() {
 
 #[test]
 fn the_version_has_etcds_format() {
-    let output = Command::new(SYNOD).args(["etcd", "--version"]).output().unwrap();
+    let output = Command::new(synod_binary()).args(["etcd", "--version"]).output().unwrap();
     let text = String::from_utf8(output.stdout).unwrap();
     let names: Vec<&str> = text.lines().filter_map(|line| Some(line.split_once(": ")?.0)).collect();
     assert_eq!(names, ["etcd Version", "Git SHA", "Go Version", "Go OS/Arch"]);

@@ -4,15 +4,15 @@
 
 use crate::common::cluster::Cluster;
 use crate::common::command::{json, restore};
-use crate::common::process::SYNOD;
 use crate::common::teams::at;
 use std::io::Write;
 use std::process::{Command, Stdio};
 use synod_testkit::address;
+use synod_testkit::synod_binary;
 
 /// Runs a command with this input, and returns its output.
 fn run(brokers: &[String], arguments: &[&str], input: &str) -> String {
-    let mut command = Command::new(SYNOD);
+    let mut command = Command::new(synod_binary());
     command
         .args(["--timeout", "60"])
         .args(arguments)
@@ -59,7 +59,7 @@ fn messages_and_offsets_survive_the_kill_of_each_node() {
 fn the_first_backup_of_format_7_is_restored() {
     let (mut cluster, brokers) = (Cluster::plan("raft", &["a"]), [address::free().to_string()]);
     let golden = "../../core/backup/tests/golden_with_services";
-    restore(&cluster, &format!("{}/{golden}", env!("CARGO_MANIFEST_DIR")), &[]);
+    restore(&cluster, golden, &[]);
     let flag = format!("--listen-kafka-urls=http://{}", brokers[0]);
     cluster.launch_with(0, &[cluster.arguments(0), vec![flag]].concat());
     cluster.nodes[0].process().wait_for("ready ");

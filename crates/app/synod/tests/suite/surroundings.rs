@@ -3,7 +3,6 @@
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
 
 use crate::common::command::synod;
-use crate::common::process::SYNOD;
 use crate::common::{POLL_INTERVAL, TIMEOUT, until_some};
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Read, Write};
@@ -12,6 +11,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
+use synod_testkit::synod_binary;
 
 /// How long monitoring waits for an answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -45,7 +45,7 @@ impl Node {
 
     /// Runs a client command, which must succeed.
     fn ask(&self, arguments: &[&str]) {
-        let mut command = Command::new(SYNOD);
+        let mut command = Command::new(synod_binary());
         let output = command.args(arguments).args(["--endpoints", &self.client]).output().unwrap();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     }
@@ -68,7 +68,8 @@ impl Drop for Node {
 fn a_node_serves_although_its_log_cannot_be_written() {
     let directory = tempfile::tempdir().unwrap();
     let full = File::options().write(true).open("/dev/full").unwrap();
-    let node = Node::start(Command::new(SYNOD).stderr(full), &directory.path().join("data"));
+    let node =
+        Node::start(Command::new(synod_binary()).stderr(full), &directory.path().join("data"));
     node.ask(&["put", "key", "value"]);
     assert_eq!(node.stop(), Some(0));
 }
@@ -87,7 +88,7 @@ fn tree(path: PathBuf) -> Vec<PathBuf> {
 fn only_the_owner_can_use_the_data() {
     let directory = tempfile::tempdir().unwrap();
     // A relative path, as that of an etcd member without flags.
-    let mut command = Command::new(SYNOD);
+    let mut command = Command::new(synod_binary());
     let node = Node::start(command.current_dir(&directory).stderr(Stdio::null()), "data".as_ref());
     node.ask(&["put", "key", "value"]);
     assert_eq!(node.stop(), Some(0));
@@ -104,7 +105,7 @@ fn only_the_owner_can_use_the_data() {
 fn start_limited(ulimit: &str, directory: &Path) -> Node {
     let mut shell = Command::new("sh");
     let run = format!("ulimit {ulimit} && exec \"$0\" \"$@\"");
-    shell.args(["-c", &run, SYNOD]).stderr(Stdio::null());
+    shell.args(["-c", &run, synod_binary()]).stderr(Stdio::null());
     Node::start(&mut shell, &directory.join("data"))
 }
 
@@ -167,7 +168,7 @@ fn output_that_cannot_be_written_is_no_success() {
     let directory = tempfile::tempdir().unwrap();
     fs::write(directory.path().join("damaged.backup"), "").unwrap();
     let exit_code = |command, output: Stdio| {
-        let mut synod = Command::new(SYNOD);
+        let mut synod = Command::new(synod_binary());
         synod
             .args(["backup", command])
             .arg(directory.path())

@@ -6,7 +6,6 @@
 mod peers;
 
 use crate::common::cluster::{Cluster, PROTOCOLS};
-use crate::common::process::SYNOD;
 use crate::common::{POLL_INTERVAL, TIMEOUT, has_etcdctl};
 use rustix::process::Signal;
 use std::fs;
@@ -14,6 +13,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
 use synod_testkit::authority::{Authority, Pair, ended};
+use synod_testkit::synod_binary;
 
 const ETCDCTL: &str = "/usr/bin/etcdctl";
 
@@ -69,7 +69,7 @@ impl TlsCluster {
     ) -> CommandOutput {
         let client =
             TestClient { address: self.cluster.nodes[node].client.to_string(), authority, pair };
-        client.ask(SYNOD, words)
+        client.ask(synod_binary(), words)
     }
 
     fn etcdctl(
@@ -181,7 +181,8 @@ fn a_command_waits_for_the_slow_handshake_of_its_only_endpoint() {
     let node = setup.cluster.nodes[0].process();
     node.signal(Signal::STOP);
     let got = std::thread::scope(|scope| {
-        let asking = scope.spawn(|| client.ask(SYNOD, &["member", "list", "--timeout=60"]));
+        let asking =
+            scope.spawn(|| client.ask(synod_binary(), &["member", "list", "--timeout=60"]));
         std::thread::sleep(STALL);
         node.signal(Signal::CONT);
         asking.join().unwrap()
@@ -274,11 +275,14 @@ fn nodes_make_their_own_certificates_and_keep_them() {
     };
     let ask = |cluster: &Cluster, program: &str, words: &[&str]| {
         let address = cluster.nodes[0].client;
-        let address =
-            if program == SYNOD { address.to_string() } else { format!("https://{address}") };
+        let address = if program == synod_binary() {
+            address.to_string()
+        } else {
+            format!("https://{address}")
+        };
         TestClient { address, authority: &made(cluster, 0), pair: None }.ask(program, words)
     };
-    let put = ask(&cluster, SYNOD, &["put", "k", "v"]);
+    let put = ask(&cluster, synod_binary(), &["put", "k", "v"]);
     assert_eq!(put.code, Some(0), "{put:?}");
     if has_etcdctl() {
         assert_eq!(ask(&cluster, ETCDCTL, &["get", "k"]).out, "k\nv\n");
@@ -288,7 +292,7 @@ fn nodes_make_their_own_certificates_and_keep_them() {
     cluster.launch_with(0, &arguments(&cluster, 0));
     cluster.nodes[0].process().wait_for("ready ");
     assert_eq!(fs::read(made(&cluster, 0)).unwrap(), before);
-    assert_eq!(ask(&cluster, SYNOD, &["get", "k"]).out, "v\n");
+    assert_eq!(ask(&cluster, synod_binary(), &["get", "k"]).out, "v\n");
 }
 
 #[test]
@@ -303,7 +307,8 @@ fn files_that_cannot_be_used_are_named_with_their_flag() {
         (&mixed, "--key-file", "another certificate"),
     ] {
         let arguments = setup.arguments(0, &setup.authority, pair);
-        let output = Command::new(SYNOD).args(arguments).stdin(Stdio::null()).output().unwrap();
+        let output =
+            Command::new(synod_binary()).args(arguments).stdin(Stdio::null()).output().unwrap();
         let said = String::from_utf8_lossy(&output.stderr);
         assert_eq!(output.status.code(), Some(6), "{said}");
         assert!(said.contains(flag) && said.contains(text), "{said}");

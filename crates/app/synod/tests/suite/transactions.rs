@@ -4,7 +4,6 @@
 
 use crate::common::cluster::Cluster;
 use crate::common::command::{json, synod};
-use crate::common::process::SYNOD;
 use crate::common::teams::{Team, assert_ends};
 use crate::common::{TIMEOUT, until_some};
 use bytes::Bytes;
@@ -18,6 +17,7 @@ use synod_client::transactions::{
 };
 use synod_client::{Client, Error, Options};
 use synod_testkit::address;
+use synod_testkit::synod_binary;
 use synod_testkit::zookeeper::{Client as ZooKeeper, get};
 use synod_zookeeper_rules::wire::{Acl, Auth, Create, DataAndStat, Request};
 use tokio::task::JoinSet;
@@ -58,7 +58,7 @@ impl Shop {
     }
 
     fn command(&self, line: &str) -> Command {
-        let mut command = Command::new(SYNOD);
+        let mut command = Command::new(synod_binary());
         command.args(["--endpoints", &self.cluster.endpoints().join(","), "--timeout", "60"]);
         command.args(line.split('|')).current_dir(self.cluster.directory.path());
         command

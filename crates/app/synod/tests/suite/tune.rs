@@ -5,9 +5,10 @@
 use serde_json::{Value, json};
 use std::path::Path;
 use std::process::{Command, Output};
+use synod_testkit::synod_binary;
 
 fn tune(directory: &Path, arguments: &[&str]) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_synod"));
+    let mut command = Command::new(synod_binary());
     command.args(["tune", "-o", "json", "--dir"]).arg(directory).args(arguments);
     command.output().unwrap()
 }

@@ -209,7 +209,7 @@ fn a_backup_has_the_users_with_their_passwords_and_roles() {
 /// The sample was written when this format was new, with the users of these tests.
 #[test]
 fn a_released_backup_with_users_can_be_restored() {
-    let golden = concat!(env!("CARGO_MANIFEST_DIR"), "/../../core/backup/tests/golden_with_users");
+    let golden = "../../core/backup/tests/golden_with_users";
     let mut cluster = Cluster::plan(PROTOCOLS[0], &["n1"]);
     restore(&cluster, golden, &[]);
     cluster.start_all();

@@ -328,7 +328,7 @@ fn a_backup_has_the_tree_without_its_sessions() {
 /// The sample was written when this format was new, with the znodes of these tests.
 #[test]
 fn a_released_backup_with_znodes_can_be_restored() {
-    let golden = concat!(env!("CARGO_MANIFEST_DIR"), "/../../core/backup/tests/golden_with_znodes");
+    let golden = "../../core/backup/tests/golden_with_znodes";
     assert_filled(&Served::restored(golden));
 }
 

@@ -7,6 +7,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 use synod_testkit::address;
+use synod_testkit::synod_binary;
 
 /// Only against a test that hangs.
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -20,7 +21,7 @@ fn toy() -> Command {
 
 /// The product, which knows no notes.
 fn plain() -> Command {
-    Command::new(env!("CARGO_BIN_EXE_synod"))
+    Command::new(synod_binary())
 }
 
 /// Returns the exit code, and all that the command has printed.

@@ -242,7 +242,7 @@ mod tests {
 
     /// Files that `openssl` wrote, for these tests only.
     fn file(name: &str) -> Vec<u8> {
-        std::fs::read(format!("{}/test-keys/{name}.pem", env!("CARGO_MANIFEST_DIR"))).unwrap()
+        std::fs::read(format!("test-keys/{name}.pem")).unwrap()
     }
 
     fn key(

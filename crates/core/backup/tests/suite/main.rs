@@ -202,7 +202,7 @@ fn old_backups_are_removed_with_the_chunks_that_no_other_has() {
 /// `tests/golden/` was written by `synod backup create`.
 #[test]
 fn a_backup_of_the_first_release_with_backups_is_read_and_written_as_it_was() {
-    let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden");
+    let golden = Path::new("tests/golden");
     let backup = BackupDirectory::at(golden).newest_cluster().unwrap();
     assert!(Verifier::default().verify(&backup).is_empty());
     let root = tempfile::tempdir().unwrap();
@@ -213,7 +213,7 @@ fn a_backup_of_the_first_release_with_backups_is_read_and_written_as_it_was() {
 /// `tests/golden_with_streams/` was written by `synod backup create`. `tests/streams/test_backups.py` restores it.
 #[test]
 fn the_first_backup_with_streams_is_read() {
-    let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden_with_streams");
+    let golden = Path::new("tests/golden_with_streams");
     let backup = BackupDirectory::at(golden).newest_cluster().unwrap();
     assert!(Verifier::default().verify(&backup).is_empty());
     let streams = backup.manifest().service("streams").unwrap();
@@ -224,7 +224,7 @@ fn the_first_backup_with_streams_is_read() {
 /// `tests/golden_with_services/` was written by `synod backup create`. `streams.rs` in the suite of the binary restores it.
 #[test]
 fn the_first_backup_of_format_7_is_read() {
-    let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden_with_services");
+    let golden = Path::new("tests/golden_with_services");
     let backup = BackupDirectory::at(golden).newest_cluster().unwrap();
     assert!(Verifier::default().verify(&backup).is_empty());
     let services = backup.manifest().services.iter();

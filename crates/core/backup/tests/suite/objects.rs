@@ -143,7 +143,7 @@ fn a_backup_that_cannot_write_leaves_the_earlier_ones_whole() {
 /// `tests/golden_with_files/` was written by `synod backup create`. The tests of the binary restore it.
 #[test]
 fn the_first_backup_with_files_is_read() {
-    let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden_with_files");
+    let golden = Path::new("tests/golden_with_files");
     let backup = BackupDirectory::at(golden).newest_with_files().unwrap();
     assert!(damaged(&backup).is_empty());
     let record =

@@ -99,15 +99,15 @@ fn merges_copy_no_large_value_and_a_rewrite_frees_those_that_no_view_reads() {
 /// The files contain the time of their writing, so they are read, not compared.
 #[test]
 fn the_golden_engine_opens_whole() {
-    let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/engine-v3");
+    let golden = Path::new("tests/golden/engine-v3");
     if std::env::var_os("SYNOD_WRITE_GOLDEN").is_some() && !golden.exists() {
-        let (engine, mut batch) = (open(&golden), WriteBatch::default());
+        let (engine, mut batch) = (open(golden), WriteBatch::default());
         batch.put("small", "value");
         engine.write(batch).unwrap();
         put(&engine, *b"a");
     }
     let directory = tempfile::tempdir().unwrap();
-    copy_directory(&golden, directory.path());
+    copy_directory(golden, directory.path());
     let view = open(directory.path()).view();
     assert_eq!(view.get(b"a").unwrap().unwrap(), vec![b'a'; VALUE_BYTES]);
     assert_eq!(view.get(b"small").unwrap().unwrap(), "value");
@@ -116,11 +116,11 @@ fn the_golden_engine_opens_whole() {
 #[test]
 fn the_golden_engine_with_extents_opens_whole() {
     let key = |number: u8| [&[0; 8][..], &[0xff; 8], &[1; 21], &[number]].concat();
-    let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/engine-v4");
+    let golden = Path::new("tests/golden/engine-v4");
     if std::env::var_os("SYNOD_WRITE_GOLDEN").is_some() && !golden.exists() {
         let options = LsmOptions::default().with_blobs();
         options.allow_extents();
-        let engine = LsmEngine::open(&golden, &options).unwrap();
+        let engine = LsmEngine::open(golden, &options).unwrap();
         // An extent, and then a tail.
         for numbers in [0..2, 2..3] {
             let mut batch = WriteBatch::default();
@@ -129,7 +129,7 @@ fn the_golden_engine_with_extents_opens_whole() {
         }
     }
     let directory = tempfile::tempdir().unwrap();
-    copy_directory(&golden, directory.path());
+    copy_directory(golden, directory.path());
     assert!(directory.path().join("extents/0").exists());
     let view = open(directory.path()).view();
     assert!((0..3).all(|it| view.get(&key(it)).unwrap().unwrap() == vec![it; VALUE_BYTES]));

@@ -66,12 +66,12 @@ fn a_flipped_bit_in_a_compressed_block_is_reported() {
 
 #[test]
 fn the_golden_engine_opens_whole() {
-    let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/engine-v3-lz4");
+    let golden = Path::new("tests/golden/engine-v3-lz4");
     if std::env::var_os("SYNOD_WRITE_GOLDEN").is_some() && !golden.exists() {
-        fill(&open(&golden, Compression::Lz4));
+        fill(&open(golden, Compression::Lz4));
     }
     let directory = tempfile::tempdir().unwrap();
-    copy_directory(&golden, directory.path());
+    copy_directory(golden, directory.path());
     let engine = open(directory.path(), Compression::None);
     assert_whole(&engine);
     assert!(engine.disk_bytes() < PLAIN_BYTES / 5);

@@ -59,7 +59,7 @@ fn model() -> Model {
 }
 
 fn golden_path(name: &str) -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(name)
+    PathBuf::from("tests/golden").join(name)
 }
 
 fn segment_path(number: u64) -> String {

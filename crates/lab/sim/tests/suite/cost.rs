@@ -10,7 +10,7 @@ use synod_consensus::{ConsensusFault, Protocol};
 use synod_sim::InjectedFault;
 use synod_sim::cost::{self, Cost, Operation, Receiver};
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/internals/costs.md");
+const PAGE: &str = "../../../docs/internals/costs.md";
 /// The tables are between these two lines of the page.
 const BEGIN: &str = "<!-- Counted by crates/lab/sim/tests/suite/cost.rs, which says how to write this anew. -->\n\n";
 const END: &str = "\n<!-- End of what is counted. -->";

@@ -229,7 +229,7 @@ fn every_bug_is_looked_for() {
     let missing = ConsensusFault::ALL.iter().filter(|it| !looked_for.contains(it));
     assert_eq!(missing.collect::<Vec<_>>(), Vec::<&ConsensusFault>::new());
     for (bug, place) in DIRECTED {
-        let path = format!("{}/tests/suite/{place}", env!("CARGO_MANIFEST_DIR"));
+        let path = format!("tests/suite/{place}");
         let text = std::fs::read_to_string(path).expect("the test is in the checkout");
         assert!(text.contains(&format!("{bug:?}")), "{place} does not inject {bug:?}");
     }

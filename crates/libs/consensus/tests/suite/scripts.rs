@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use synod_consensus::Protocol;
 
 fn scripts() -> Vec<PathBuf> {
-    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/scripts");
+    let folder = PathBuf::from("tests/scripts");
     let found = std::fs::read_dir(folder).expect("the scripts are in the checkout");
     let mut paths: Vec<PathBuf> = found.map(|it| it.expect("it can be read").path()).collect();
     paths.sort();

@@ -72,5 +72,5 @@ pub use engine::{Engine, NodeServices};
 
 #[test]
 fn the_modules_import_each_other_in_no_cycle() {
-    synod_testkit::module_cycles::assert_none(env!("CARGO_MANIFEST_DIR"));
+    synod_testkit::module_cycles::assert_none();
 }

@@ -263,7 +263,7 @@ async fn an_export_has_one_moment_and_ends_only_if_its_hold_has_lasted() {
 /// The sample was written when this format was new.
 #[tokio::test(flavor = "multi_thread")]
 async fn no_node_starts_before_an_interrupted_restore_of_the_first_backup_with_files_has_ended() {
-    let golden = concat!(env!("CARGO_MANIFEST_DIR"), "/../../core/backup/tests/golden_with_files");
+    let golden = "../../core/backup/tests/golden_with_files";
     let (_root, [_, _, data]) = paths();
     let backup = BackupDirectory::at(golden).newest_cluster().unwrap();
     let (part, cluster) = (backup.manifest().first(), ClusterId(backup.manifest().cluster.id));

@@ -166,7 +166,7 @@ fn a_key_space_without_a_majority_shows_everywhere_and_is_missing_from_the_backu
 #[test]
 fn backups_with_key_spaces_of_released_formats_can_be_restored() {
     for sample in ["golden_with_key_spaces", "golden_with_extract"] {
-        let golden = format!("{}/../../core/backup/tests/{sample}", env!("CARGO_MANIFEST_DIR"));
+        let golden = format!("../../core/backup/tests/{sample}");
         let mut cluster = Cluster::plan("paxos", &["n1"]);
         restore(&cluster, &golden, &[]);
         cluster.start_all();

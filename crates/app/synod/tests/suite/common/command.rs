@@ -1,13 +1,13 @@
 //! Commands of the `synod` binary that end by themselves.
 
 use super::cluster::Cluster;
-use super::process::SYNOD;
 use serde_json::Value;
 use std::process::{Command, Output};
+use synod_testkit::synod_binary;
 
 /// Runs a command of the client.
 pub fn synod(endpoints: &[String], arguments: &[&str]) -> Output {
-    let mut command = Command::new(SYNOD);
+    let mut command = Command::new(synod_binary());
     // The commands that read directories ignore it.
     command.arg("--endpoints").arg(endpoints.join(",")).args(["--output", "json"]);
     // Only so that a slow machine does not end it.

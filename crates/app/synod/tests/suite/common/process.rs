@@ -7,9 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use synod_testkit::address::starting;
-
-/// The binary under test.
-pub const SYNOD: &str = env!("CARGO_BIN_EXE_synod");
+use synod_testkit::synod_binary;
 
 /// A running process. It ends with this value; and as it watches its stdin, it also ends when the
 /// test's process is killed.
@@ -113,7 +111,7 @@ impl Drop for Process {
 }
 
 fn command(arguments: &[String], stderr: File) -> Command {
-    let mut command = Command::new(SYNOD);
+    let mut command = Command::new(synod_binary());
     command.args(arguments).arg("--exit-with-stdin");
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(stderr);
     command

@@ -1,10 +1,10 @@
 //! Commands that run for a while, on one real node.
 
 use super::cluster::Cluster;
-use super::process::SYNOD;
 use rustix::process::{Pid, Signal, kill_process};
 use std::io::{BufRead, BufReader};
 use std::process::{Child, ChildStdout, Command, Output, Stdio};
+use synod_testkit::synod_binary;
 
 /// One node, and commands that talk to it.
 pub struct TestNode {
@@ -21,7 +21,7 @@ impl TestNode {
 
     /// A command that is not started yet.
     pub fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new(SYNOD);
+        let mut command = Command::new(synod_binary());
         command.args(["--endpoints", &self.cluster.endpoints()[0], "--timeout", "60"]);
         command.args(arguments);
         command
@@ -35,7 +35,7 @@ impl TestNode {
     /// Starts a command.
     pub fn start_command(&self, arguments: &[&str]) -> Running {
         let mut command = self.command(arguments);
-        command.env("SYNOD", SYNOD).env("SYNOD_ENDPOINTS", &self.cluster.endpoints()[0]);
+        command.env("SYNOD", synod_binary()).env("SYNOD_ENDPOINTS", &self.cluster.endpoints()[0]);
         command.stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut child = command.spawn().unwrap();
         let lines = BufReader::new(child.stdout.take().unwrap());

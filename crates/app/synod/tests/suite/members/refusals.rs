@@ -2,7 +2,6 @@
 //!
 //! `ETCD=/path/to/etcd` compares another release than the installed one.
 
-use crate::common::process::SYNOD;
 use crate::common::{POLL_INTERVAL, skip, within_timeout};
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -11,6 +10,7 @@ use std::time::Duration;
 use synod_etcd_server::proto::etcdserverpb as pb;
 use synod_etcd_server::proto::etcdserverpb::cluster_client::ClusterClient;
 use synod_testkit::address;
+use synod_testkit::synod_binary;
 use tempfile::TempDir;
 use tokio::time::timeout;
 use tonic::transport::{Channel, Endpoint};
@@ -61,7 +61,7 @@ async fn refused_changes_have_the_codes_and_texts_of_etcd() {
         None => skip("etcd is not installed (Debian: etcd-server)"),
     }
     let expected: String = OF_ETCD.lines().map(of_synod).collect();
-    assert_eq!(answers(Path::new(SYNOD)).await, expected);
+    assert_eq!(answers(Path::new(synod_binary())).await, expected);
 }
 
 fn etcd() -> Option<PathBuf> {
@@ -198,7 +198,7 @@ impl Servers {
         let initial_cluster = listed.collect::<Vec<_>>().join(",");
         let start = |number: usize| {
             let mut command = Command::new(program);
-            if program == Path::new(SYNOD) {
+            if program == Path::new(synod_binary()) {
                 command.arg("etcd");
             }
             let (client, peer) = (&client_urls[number], &peer_urls[number]);
@@ -212,7 +212,7 @@ impl Servers {
             address::starting(|| command.spawn()).unwrap()
         };
         let processes = (0..count).map(start).collect();
-        let may_drop = program != Path::new(SYNOD);
+        let may_drop = program != Path::new(synod_binary());
         Self { processes, client_urls, peer_urls, directory, may_drop }
     }
 

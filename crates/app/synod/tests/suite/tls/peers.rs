@@ -2,11 +2,11 @@
 
 use super::{TlsCluster, encrypted};
 use crate::common::command::{json, synod};
-use crate::common::process::SYNOD;
 use std::fs;
 use std::process::Command;
 use synod_testkit::address;
 use synod_testkit::authority::{Pair, for_clients, for_servers};
+use synod_testkit::synod_binary;
 
 impl TlsCluster {
     /// The arguments of a node with plain client port and with peer certificates for its own host alone:
@@ -105,6 +105,6 @@ fn a_wrong_file_for_dialling_is_named_with_its_flag() {
     let setup = TlsCluster::new("raft");
     let arguments = setup.dialling_with(0, &setup.pair);
     fs::write(&setup.pair.key, "").unwrap();
-    let said = Command::new(SYNOD).args(arguments).output().unwrap().stderr;
+    let said = Command::new(synod_binary()).args(arguments).output().unwrap().stderr;
     assert!(String::from_utf8_lossy(&said).contains("--peer-client-key-file: "));
 }

@@ -11,7 +11,7 @@ use std::path::Path;
 use synod_testkit::budget;
 use synod_testkit::oracle::Oracle;
 
-const RECORD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/accounts.txt");
+const RECORD: &str = "tests/golden/accounts.txt";
 
 /// Sessions, and requests of each.
 const SESSIONS: u64 = 10;

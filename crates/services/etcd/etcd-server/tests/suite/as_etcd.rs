@@ -11,7 +11,7 @@ use expect_test::expect_file;
 use synod_testkit::oracle::{Oracle, installed};
 
 /// What a real etcd said.
-const RECORD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/conversation.txt");
+const RECORD: &str = "tests/golden/conversation.txt";
 
 #[tokio::test]
 async fn the_record_is_what_a_real_etcd_says() {

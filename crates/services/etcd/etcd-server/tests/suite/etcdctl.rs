@@ -9,7 +9,7 @@ use synod_testkit::etcdctl::Etcdctl;
 use synod_testkit::etcdctl_session::{assert_same, converse};
 use synod_testkit::oracle::{Oracle, installed};
 
-const RECORD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/etcdctl.txt");
+const RECORD: &str = "tests/golden/etcdctl.txt";
 
 #[tokio::test]
 async fn the_record_is_what_etcdctl_prints_with_a_real_etcd() {

@@ -13,7 +13,7 @@ use synod_testkit::etcdctl_session::assert_same;
 use synod_testkit::oracle::{Oracle, installed};
 
 /// What a real etcd said.
-const RECORD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/gateway.txt");
+const RECORD: &str = "tests/golden/gateway.txt";
 
 /// A read of `foo`.
 const READ: &str = r#"{"key":"Zm9v"}"#;
@@ -134,7 +134,7 @@ async fn a_script_of_pythons_standard_library_works_over_the_gateway() {
     }
     let server = Server::start().await;
     assert_eq!(get(&server.endpoint, "/health").await.status, 200);
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/gateway.py");
+    let script = "tests/gateway.py";
     let endpoint = server.endpoint.clone();
     let run = move || Command::new("/usr/bin/python3").args([script, &endpoint]).output().unwrap();
     let output = tokio::task::spawn_blocking(run).await.unwrap();

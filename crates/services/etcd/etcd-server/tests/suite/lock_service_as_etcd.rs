@@ -48,4 +48,4 @@ async fn a_real_etcd_tells_a_victory_to_one_whose_claim_is_gone() {
 }
 
 /// What a real etcd said.
-const RECORD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/lock_service.txt");
+const RECORD: &str = "tests/golden/lock_service.txt";

@@ -16,7 +16,7 @@ use synod_testkit::oracle::Oracle;
 use tonic::{Code, Status, Streaming};
 
 /// What a real etcd said.
-const RECORD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/range_stream.txt");
+const RECORD: &str = "tests/golden/range_stream.txt";
 
 /// Keys and their size in bytes: larger than what client and server buffer together.
 const SLOW_LIST: (usize, usize) = (64, 512 * 1024);

@@ -391,7 +391,7 @@ fn message_of((path, fields, _): &Route, sequencer: &str) -> (Bytes, serde_json:
 
 /// Every method in the `.proto` files of all crates, and whether it returns a stream.
 fn methods_in_proto_files() -> BTreeMap<String, bool> {
-    let crates = walkdir::WalkDir::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../.."));
+    let crates = walkdir::WalkDir::new("../../..");
     let files = crates.into_iter().map(|file| file.unwrap().into_path());
     let mut methods = BTreeMap::new();
     for file in files.filter(|file| file.extension().is_some_and(|it| it == "proto")) {

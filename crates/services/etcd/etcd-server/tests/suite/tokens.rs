@@ -13,7 +13,7 @@ use synod_etcd_server::proto::etcdserverpb::watch_request::RequestUnion;
 use synod_testkit::oracle::Oracle;
 use tonic::{Code, Request, Status};
 
-const KEYS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../core/access/test-keys");
+const KEYS: &str = "../../../core/access/test-keys";
 
 /// The path of a file with a key.
 fn path(name: &str) -> String {

@@ -8,7 +8,7 @@ use synod_chunk_store::{Chunk, FORMAT_VERSION};
 use synod_codec::{checksum, extend_checksum};
 use synod_storage::{Engine, WriteBatch};
 
-const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/segment-v3.bin");
+const GOLDEN: &str = "tests/golden/segment-v3.bin";
 
 /// The chunks of the golden segment. A hole lies between them.
 fn kept() -> [Chunk; 2] {
