@@ -4,7 +4,6 @@
 //! Every result is compared with one that the test computes directly. No test relies on sleeping:
 //! jobs have enough work to take long, and kills wait until a job reports some progress.
 
-#![cfg(feature = "compute")]
 #![allow(unreachable_pub, reason = "nothing is reachable from without a test")]
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
 
