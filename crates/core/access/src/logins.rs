@@ -134,7 +134,7 @@ mod tests {
         User { password, since: 1, roles: BTreeMap::new() }
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn guesses_wait_in_line_and_the_right_password_gets_in() {
         let (logins, ann) = (Logins::new(&[1; 32]), user("right"));
         let verify = |password: String| {
@@ -153,7 +153,7 @@ mod tests {
         assert!(logins.lines.is_empty() && logins.addresses.is_empty());
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn wrong_proofs_wait_in_line_and_other_addresses_do_not() {
         let (logins, start) = (Logins::new(&[1; 32]), Instant::now());
         let guesses = (0..3).map(|_| logins.throttled("ann", None, || None::<()>));

@@ -296,7 +296,7 @@ mod tests {
         assert_eq!(pool.used_bytes(), 0);
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn a_client_may_stall_for_as_long_as_nobody_lacks_memory() {
         let pool = Pool::new(10 * MIB, 0);
         let (_held, mut stalled) = (pool.reserve(9 * MIB).await, pin!(pool.stalled()));

@@ -217,14 +217,14 @@ async fn a_watcher_that_reads_late_misses_nothing() {
 /// They depend on how long an election takes.
 #[tokio::test]
 async fn the_wait_without_a_leader_and_the_shortest_lease_can_be_set() {
-    let leaderless_grace = Duration::from_millis(20);
+    let leaderless_grace = LEADERLESS_GRACE * 2;
     let limits = Limits { lease_ttl_seconds_min: 8, leaderless_grace, ..Limits::default() };
     let server = Server::start_with(limits).await;
     let mut clients = Clients::connect(&server.endpoint).await;
     server.backend.fail_with(Some(Failure::Refused(Refused::NoLeader)));
     let begun = Instant::now();
     clients.watch.watch(demanding()).await.unwrap_err();
-    assert!(begun.elapsed() < LEADERLESS_GRACE);
+    assert!(begun.elapsed() >= leaderless_grace);
     server.backend.fail_with(None);
     let request = pb::LeaseGrantRequest { ttl: 1, id: 7 };
     assert_eq!(clients.lease.lease_grant(request).await.unwrap().into_inner().ttl, 8);
