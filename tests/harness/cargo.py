@@ -141,7 +141,7 @@ class Budget:
         binary = pathlib.Path(built["executable"]).parents[1] / "synod"
         from_cargo = {"CARGO_MANIFEST_DIR": home, "CARGO_BIN_EXE_synod": str(binary)}
         subprocess.run([built["executable"], "--include-ignored", *filters], check=True, cwd=home,
-                       env={**os.environ, **variables, "CI": "true", **from_cargo})
+                       env={**os.environ, **variables, **from_cargo})
 
     def example(self, *selection: str, arguments: Sequence[str]) -> None:
         words = [self.profile(), *selection]
@@ -150,5 +150,4 @@ class Budget:
 
     @staticmethod
     def offline(command: str, *words: str, **variables: str) -> None:
-        subprocess.run(["cargo", command, "--frozen", *words], cwd=ROOT, env={**os.environ, **variables, "CI": "true"},
-                       check=True)
+        subprocess.run(["cargo", command, "--frozen", *words], cwd=ROOT, env={**os.environ, **variables}, check=True)

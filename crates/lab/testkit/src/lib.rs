@@ -17,8 +17,10 @@ pub mod etcdctl;
 pub mod etcdctl_session;
 pub mod module_cycles;
 pub mod oracle;
+mod skip;
 #[cfg(feature = "zookeeper")]
 pub mod zookeeper;
 
 pub use binary::synod_binary;
 pub use budget::budget;
+pub use skip::{announce, skip};

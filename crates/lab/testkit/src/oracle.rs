@@ -6,13 +6,13 @@ use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU8, Ordering};
 use tempfile::TempDir;
 
-/// Whether a test that needs `program` may run. Where it is not installed the test is skipped with
-/// a loud line, except in CI: there a skipped test would be a lie.
+/// Whether `program` is installed. If not, the test [fails or is skipped](crate::skip).
 pub fn installed(program: &str) -> bool {
     let found = Path::new("/usr/bin").join(program).exists();
     if !found {
-        assert!(std::env::var_os("CI").is_none(), "{program} must be installed in CI");
-        eprintln!("SKIPPED: {program} is not installed (Debian: etcd-server, etcd-client)");
+        crate::skip(&format!(
+            "/usr/bin/{program} is missing (Debian: etcd-server, etcd-client, python3)"
+        ));
     }
     found
 }

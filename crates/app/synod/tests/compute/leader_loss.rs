@@ -2,13 +2,13 @@
 //! starts the job again. A client that sent its request to the killed node gets an error at once
 //! and can try another node.
 
-use crate::common::announce;
 use crate::common::cluster::Cluster;
 use crate::data::{Sales, Text, counted};
 use crate::node_loss::{HEAVY_FILES, heavy_count, heavy_query, heavy_rows, in_the_middle};
 use crate::requests::{Ended, PendingRequest, ask_mapreduce, ask_sql, scheduler_of};
 use std::time::{Duration, Instant};
 use synod_compute::wire::Progress;
+use synod_testkit::announce;
 
 /// How soon a client hears that the node that it asked is gone.
 const TOLD_WITHIN: Duration = Duration::from_secs(10);

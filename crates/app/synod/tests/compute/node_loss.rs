@@ -1,12 +1,12 @@
 //! A node that does not schedule is killed in the middle of a job: the result is the same.
 
-use crate::common::announce;
 use crate::common::cluster::Cluster;
 use crate::data::{Sales, Text, counted};
 use crate::requests::{Ended, PendingRequest, ask_mapreduce, ask_sql, scheduler_of};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use synod_compute::wire::{MapReduceRequest, Progress};
+use synod_testkit::announce;
 
 /// Pairs of so many rows make a query that takes seconds, so that a report of its progress falls
 /// into its middle. A release build needs `SYNOD_SEARCH=whole` for that.

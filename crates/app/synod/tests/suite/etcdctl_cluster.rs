@@ -5,10 +5,11 @@
 
 use crate::common;
 use crate::common::cluster::Cluster;
-use crate::common::{POLL_INTERVAL, TIMEOUT, has_etcdctl};
+use crate::common::{POLL_INTERVAL, TIMEOUT};
 use std::time::Instant;
 use synod_testkit::etcdctl::Etcdctl;
 use synod_testkit::etcdctl_session::{assert_same, converse};
+use synod_testkit::oracle::installed;
 
 /// What a real etcd made the same `etcdctl` print.
 const RECORD: &str = "../../services/etcd/etcd-server/tests/golden/etcdctl.txt";
@@ -26,7 +27,7 @@ fn every_node_of_a_paxos_cluster_makes_etcdctl_print_what_etcd_does() {
 /// A session with each of three nodes, so with at least two that do not lead. Each has a cluster of
 /// its own, because a session begins with an empty key space.
 fn every_node_is_like_etcd(protocol: &str) {
-    if !has_etcdctl() {
+    if !installed("etcdctl") {
         return;
     }
     let record = std::fs::read_to_string(RECORD).unwrap();
@@ -48,7 +49,7 @@ fn what_etcdctl_does_at_one_node_of_a_paxos_cluster_it_finds_at_the_others() {
 }
 
 fn nodes_are_one_cluster(protocol: &str) {
-    if !has_etcdctl() {
+    if !installed("etcdctl") {
         return;
     }
     let cluster = Cluster::start(protocol);
@@ -65,7 +66,7 @@ fn nodes_are_one_cluster(protocol: &str) {
 /// The steps of etcd's documentation on maintenance, with every node defragmented.
 #[test]
 fn compaction_and_defragmentation_make_space_in_a_full_quota() {
-    if !has_etcdctl() {
+    if !installed("etcdctl") {
         return;
     }
     let mut cluster = Cluster::plan("raft", &["n1", "n2", "n3"]);

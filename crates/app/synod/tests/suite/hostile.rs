@@ -6,7 +6,7 @@
 use crate::common::clients::{Clients, is_refusal};
 use crate::common::cluster::{Cluster, PROTOCOLS};
 use crate::common::process::Ended;
-use crate::common::{POLL_INTERVAL, TIMEOUT, skip, within_timeout};
+use crate::common::{POLL_INTERVAL, TIMEOUT, within_timeout};
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::Write;
@@ -16,6 +16,7 @@ use std::process::Command;
 use std::time::Instant;
 use synod_etcd_server::proto::etcdserverpb as pb;
 use synod_testkit::address::starting;
+use synod_testkit::skip;
 use tonic::{Code, Status};
 
 /// Exit codes, as `synod start --help` lists them.

@@ -9,8 +9,9 @@
 use crate::common::cluster::Cluster;
 use crate::common::history::{Attempt, Outcome, Seen, faults};
 use crate::common::load::Load;
-use crate::common::{announce, within_timeout};
+use crate::common::within_timeout;
 use std::time::{Duration, Instant};
+use synod_testkit::announce;
 use tokio::task::JoinHandle;
 
 /// Nodes killed on each protocol, unless `SYNOD_KILLS` says another number.

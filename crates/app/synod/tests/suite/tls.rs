@@ -6,13 +6,14 @@
 mod peers;
 
 use crate::common::cluster::{Cluster, PROTOCOLS};
-use crate::common::{POLL_INTERVAL, TIMEOUT, has_etcdctl};
+use crate::common::{POLL_INTERVAL, TIMEOUT};
 use rustix::process::Signal;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
 use synod_testkit::authority::{Authority, Pair, ended};
+use synod_testkit::oracle::installed;
 use synod_testkit::synod_binary;
 
 const ETCDCTL: &str = "/usr/bin/etcdctl";
@@ -159,7 +160,7 @@ fn three_nodes_encrypt_both_ports_and_serve_who_shows_a_certificate() {
         assert_eq!(unbelieved.code, Some(3), "{unbelieved:?}");
         assert!(unbelieved.said.contains("none of the authorities"), "{unbelieved:?}");
         setup.wait_until_said(0, "shows no certificate");
-        if has_etcdctl() {
+        if installed("etcdctl") {
             let got = setup.etcdctl(1, &ca, Some(&client), &["get", "k"]);
             assert_eq!((got.code, got.out.as_str()), (Some(0), "k\nv\n"), "{got:?}");
             let health = setup.etcdctl(2, &ca, Some(&client), &["endpoint", "health"]);
@@ -284,7 +285,7 @@ fn nodes_make_their_own_certificates_and_keep_them() {
     };
     let put = ask(&cluster, synod_binary(), &["put", "k", "v"]);
     assert_eq!(put.code, Some(0), "{put:?}");
-    if has_etcdctl() {
+    if installed("etcdctl") {
         assert_eq!(ask(&cluster, ETCDCTL, &["get", "k"]).out, "k\nv\n");
     }
     let before = fs::read(made(&cluster, 0)).unwrap();

@@ -7,13 +7,14 @@ mod operation;
 
 use crate::common::cluster::Cluster;
 use crate::common::command::{json, restore, synod};
-use crate::common::{announce, until_some};
+use crate::common::until_some;
 use std::collections::BTreeSet;
 use std::io::Read;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 use synod_testkit::address;
+use synod_testkit::announce;
 use synod_testkit::zookeeper::{Client, children, create, created, delete, exists, get, set};
 use synod_zookeeper_rules::wire::{
     Acl, Auth, ConnectRequest, Create, DataAndStat, ErrorCode, MultiRequest, Path, Request, Text,

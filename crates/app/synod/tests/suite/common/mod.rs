@@ -17,8 +17,6 @@ pub mod process;
 pub mod running;
 pub mod teams;
 
-use std::io::Write;
-use std::path::Path;
 use std::time::{Duration, Instant};
 
 /// Longer than anything here takes on a slow machine; reaching it fails the test.
@@ -26,27 +24,6 @@ pub const TIMEOUT: Duration = Duration::from_secs(90);
 
 /// How long to leave between two looks at what another process does.
 pub const POLL_INTERVAL: Duration = Duration::from_millis(10);
-
-/// Says something that must be seen although the test passes: the test harness hides what the
-/// printing macros print.
-pub fn announce(line: &str) {
-    std::io::stderr().write_all(format!("{line}\n").as_bytes()).unwrap();
-}
-
-/// Says that a test does nothing here; where tests must not be skipped, fails it.
-pub fn skip(why: &str) {
-    assert!(std::env::var_os("CI").is_none(), "in CI nothing is skipped: {why}");
-    announce(&format!("SKIPPED: {why}"));
-}
-
-/// Whether a test that needs `etcdctl` may run.
-pub fn has_etcdctl() -> bool {
-    let found = Path::new("/usr/bin/etcdctl").exists();
-    if !found {
-        skip("etcdctl is not installed (Debian: etcd-client)");
-    }
-    found
-}
 
 /// Looks again and again until there is something to see.
 pub fn until_some<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {

@@ -3,9 +3,10 @@
 
 use super::{done, members};
 use crate::common::cluster::Cluster;
-use crate::common::{has_etcdctl, until_some};
+use crate::common::until_some;
 use synod_testkit::address;
 use synod_testkit::etcdctl::Etcdctl;
+use synod_testkit::oracle::installed;
 
 /// Pods, of which some run.
 struct StatefulSet {
@@ -126,7 +127,7 @@ impl StatefulSet {
 
 #[test]
 fn the_chart_scales_up_repairs_moves_and_scales_down() {
-    if !has_etcdctl() {
+    if !installed("etcdctl") {
         return;
     }
     let mut set = StatefulSet::install();

@@ -3,10 +3,11 @@
 
 use super::{Listed, members};
 use crate::common::cluster::Cluster;
-use crate::common::{has_etcdctl, until_some};
+use crate::common::until_some;
 use synod_testkit::address;
 use synod_testkit::authority::{Authority, Pair};
 use synod_testkit::etcdctl::Etcdctl;
+use synod_testkit::oracle::installed;
 
 /// The exit code of a node that its cluster removed.
 const REMOVED: Option<i32> = Some(9);
@@ -179,7 +180,7 @@ impl ControlPlane {
 }
 
 fn a_control_plane_grows_and_a_node_returns(protocol: &str) {
-    if !has_etcdctl() {
+    if !installed("etcdctl") {
         return;
     }
     let mut plane = ControlPlane::init(protocol);

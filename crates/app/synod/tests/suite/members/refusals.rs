@@ -2,7 +2,7 @@
 //!
 //! `ETCD=/path/to/etcd` compares another release than the installed one.
 
-use crate::common::{POLL_INTERVAL, skip, within_timeout};
+use crate::common::{POLL_INTERVAL, within_timeout};
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -10,6 +10,7 @@ use std::time::Duration;
 use synod_etcd_server::proto::etcdserverpb as pb;
 use synod_etcd_server::proto::etcdserverpb::cluster_client::ClusterClient;
 use synod_testkit::address;
+use synod_testkit::skip;
 use synod_testkit::synod_binary;
 use tempfile::TempDir;
 use tokio::time::timeout;
