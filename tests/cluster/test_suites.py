@@ -1,4 +1,4 @@
-"""Integration tests in Rust, with larger budgets than `cargo test` gives them."""
+"""Integration tests in Rust, with larger budgets than CI gives them."""
 
 import pytest
 
@@ -17,11 +17,11 @@ SNAPSHOT_TESTS = ("snapshot::etcd_serves_what_synod_saved", "snapshot::a_snapsho
 
 def test_kills(budget: Budget) -> None:
     """200 nodes are killed under load, on each protocol: no acknowledged write is lost or applied twice."""
-    budget.suite("synod", "kill::", SYNOD_KILLS=budget.of(200, least=30))
+    budget.suite("synod", "suite", "kill::", SYNOD_KILLS=budget.of(200, least=30))
 
 
 def test_backups(budget: Budget) -> None:
     """20 backups under writes are each restored. Snapshots of 100,000 keys go from Synod to etcd and back."""
     need("etcd", "etcdctl")
-    budget.suite("synod", *BACKUP_TESTS, SYNOD_SEARCH=budget.search())
-    budget.suite("etcd-server", *SNAPSHOT_TESTS, SYNOD_SEARCH=budget.search())
+    budget.suite("synod", "slow", *BACKUP_TESTS, SYNOD_SEARCH=budget.search())
+    budget.suite("etcd-server", "slow", *SNAPSHOT_TESTS, SYNOD_SEARCH=budget.search())

@@ -25,5 +25,5 @@ def test_accounts(budget: Budget, directory: pathlib.Path) -> None:
     """Requests of users with limited rights, signed tokens, and the record of `RangeStream`."""
     with open(directory / "path", "w") as path:
         run_outside([ROOT / "bench" / "fetch-etcd.sh", ETCD_VERSION], cwd=ROOT, stdout=path)
-    budget.suite("etcd-server", "accounts::", "tokens::", "range_stream::", SYNOD_SEARCH=budget.search(),
+    budget.suite("etcd-server", "slow", "accounts::", "tokens::", "range_stream::", SYNOD_SEARCH=budget.search(),
                  SYNOD_ETCD=(directory / "path").read_text().strip())

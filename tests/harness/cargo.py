@@ -122,18 +122,18 @@ class Budget:
         cargo("test", "--no-run", *words)
         cls.offline("test", *words, **variables)
 
-    def suite(self, folder: str, *filters: str, **variables: str) -> None:
-        """Runs integration tests of the package in this folder, also ignored ones.
+    def suite(self, folder: str, program: str, /, *filters: str, **variables: str) -> None:
+        """Runs tests of the program `suite` or `slow` of the package in this folder, also ignored ones.
 
         They are built with those of all packages, as by `cargo test`: `--package` would compile dependencies again with
         fewer features.
         """
         with tempfile.TemporaryFile("w+") as messages:
-            cargo("test", "--no-run", "--test=suite", "--message-format=json-render-diagnostics", self.profile(),
+            cargo("test", "--no-run", f"--test={program}", "--message-format=json-render-diagnostics", self.profile(),
                   stdout=messages)
             messages.seek(0)
             (built,) = (it for it in map(json.loads, messages)
-                        if it.get("target", {}).get("name") == "suite"
+                        if it.get("target", {}).get("name") == program
                         and it["manifest_path"].endswith(f"/{folder}/Cargo.toml"))
         for name in filters:
             assert ": test" in output_of([built["executable"], "--list", name]), f"{folder} has no test {name}"

@@ -1,4 +1,4 @@
-"""Models, simulations and random runs, with larger budgets than `cargo test` gives them."""
+"""Models, simulations and random runs, with larger budgets than CI gives them."""
 
 import pathlib
 import subprocess
@@ -22,8 +22,8 @@ def test_models() -> None:
 
 @pytest.mark.huge
 def test_whole_searches(budget: Budget) -> None:
-    """All integration tests with their large budgets. `cargo test` runs them with the small ones."""
-    budget.test(budget.profile(), "--test=suite", SYNOD_SEARCH="whole")
+    """All integration tests with their large budgets. CI runs them with the small ones."""
+    budget.test(budget.profile(), "--test=suite", "--test=slow", SYNOD_SEARCH="whole")
 
 
 @pytest.mark.scale(0.05)
@@ -38,7 +38,8 @@ def test_simulation(synod: str, scale: float, directory: pathlib.Path, kind: str
 def test_core(budget: Budget) -> None:
     """Random runs and exhaustive searches of the consensus core."""
     scope = {"SYNOD_SCOPE": "large", "SYNOD_STATES": "1000000"} if budget.is_full() else {}
-    budget.suite("consensus", "random_runs::", "scope::", SYNOD_SEEDS=budget.of(1000, least=200), **scope)
+    budget.suite("consensus", "suite", "random_runs::", "scope::", SYNOD_SEEDS=budget.of(1000, least=200),
+                 **scope)
 
 
 def test_peers() -> None:

@@ -27,7 +27,7 @@ SESSIONS = 10_000
 def test_differential(budget: Budget) -> None:
     """The tests of the protocol, and random requests, get the same responses from both."""
     with real_servers(1) as servers:
-        budget.suite("zookeeper-server", "facts::", "differential::", SYNOD_ZOOKEEPER=next(iter(servers)),
+        budget.suite("zookeeper-server", "slow", "facts::", "differential::", SYNOD_ZOOKEEPER=next(iter(servers)),
                      SYNOD_ROUNDS=budget.of(400))
 
 

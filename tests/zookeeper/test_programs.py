@@ -138,6 +138,6 @@ def test_long_entry(run: Run) -> None:
 @pytest.mark.alone
 @pytest.mark.timeout(1800)
 def test_large_trees(budget: Budget) -> None:
-    """The tests in Rust of real nodes, with more znodes than `cargo test` gives them."""
-    budget.suite("synod", "zookeeper::", SYNOD_ZNODES=budget.of(10_000, least=2400), SYNOD_MOVES=budget.of(1000),
-                 SYNOD_EPHEMERALS=budget.of(50_000, least=10_000), SYNOD_QUEUE=budget.of(1_000_000))
+    """The tests in Rust of real nodes, with more znodes than CI gives them."""
+    budget.suite("synod", "slow", "zookeeper::", SYNOD_ZNODES=budget.of(10_000, least=2400),
+                 SYNOD_MOVES=budget.of(1000), SYNOD_EPHEMERALS=budget.of(50_000, least=10_000), SYNOD_QUEUE=budget.of(1_000_000))

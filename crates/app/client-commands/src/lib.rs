@@ -8,7 +8,7 @@
 //! - This crate depends on no server crate, and not on `synod-mvcc`: see [`DataDirectoryCommands`], and `synod-contract`.
 //!
 //! # Tests
-//! `tests/suite/commands.rs` of the crate `synod` runs the commands against a server in the same process.
+//! `tests/slow/commands.rs` of the crate `synod` runs the commands against a server in the same process.
 
 #![deny(clippy::print_stderr)]
 

@@ -4,7 +4,7 @@
 //! They need the formats and the storage of a node, which the client commands do not depend on.
 //!
 //! # Tests
-//! `backup.rs`, `commands.rs` and `zookeeper/imports.rs` in `tests/suite/` of the crate `synod`.
+//! `backup.rs`, `commands.rs` and `zookeeper/imports.rs` in `tests/slow/` of the crate `synod`.
 
 #![deny(clippy::print_stderr)]
 

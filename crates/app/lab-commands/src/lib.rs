@@ -7,7 +7,7 @@
 //!   generic nor `async`.
 //!
 //! # Tests
-//! `tests/suite/` of the crate `synod` runs the commands as processes.
+//! `tests/slow/` of the crate `synod` runs the commands as processes.
 
 #![deny(clippy::print_stderr)]
 

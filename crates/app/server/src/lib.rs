@@ -6,7 +6,7 @@
 //! and another when it serves.
 //!
 //! # Tests
-//! Unit tests cover flags and plans. `tests/suite/` of the crate `synod` starts nodes as processes.
+//! Unit tests cover flags and plans. `tests/slow/` of the crate `synod` starts nodes as processes.
 
 #![deny(clippy::print_stderr)]
 

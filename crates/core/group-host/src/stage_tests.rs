@@ -240,6 +240,7 @@ fn sum_seconds(host: &HostHandle, kind: &str, stage: &str) -> f64 {
 }
 
 #[tokio::test]
+#[ignore = "slow set: real threads wait for real time"]
 async fn a_slow_disk_appears_as_log_on_the_leader_and_on_followers() {
     let cluster = Cluster::start().await;
     cluster.faults.has_slow_disks.store(true, Ordering::Relaxed);
@@ -251,6 +252,7 @@ async fn a_slow_disk_appears_as_log_on_the_leader_and_on_followers() {
 }
 
 #[tokio::test]
+#[ignore = "slow set: real threads wait for real time"]
 async fn slow_peers_appear_as_network_in_writes_and_reads() {
     let cluster = Cluster::start().await;
     cluster.faults.has_slow_links.store(true, Ordering::Relaxed);
@@ -265,6 +267,7 @@ async fn slow_peers_appear_as_network_in_writes_and_reads() {
 }
 
 #[tokio::test]
+#[ignore = "slow set: real threads wait for real time"]
 #[expect(clippy::await_holding_lock, reason = "the lock stalls another thread")]
 async fn requests_that_are_given_up_behind_a_stalled_disk_say_where_they_waited() {
     let cluster = Cluster::start().await;

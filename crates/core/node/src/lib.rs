@@ -15,7 +15,7 @@
 //!
 //! # Tests
 //! Each module has its own. `tests/` runs whole nodes over loopback, in temporary directories, and
-//! `tests/suite/identity_crash.rs` simulates power loss while the identity is written.
+//! `tests/identity_crash.rs` simulates power loss while the identity is written.
 
 mod accounts;
 mod alarms;

@@ -8,7 +8,7 @@
 //! A target touches only its own temporary files, and servers that it has started on loopback.
 //!
 //! # Tests
-//! `tests/short.rs` runs every target on seeded mutations of its seeds.
+//! `tests/slow.rs` runs every target on seeded mutations of its seeds.
 
 #![allow(clippy::unwrap_used, reason = "in a fuzz target, a panic is the report")]
 

@@ -22,5 +22,5 @@ mod skip;
 pub mod zookeeper;
 
 pub use binary::synod_binary;
-pub use budget::budget;
+pub use budget::{budget, seeds_from};
 pub use skip::{announce, skip};

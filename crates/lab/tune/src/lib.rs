@@ -15,7 +15,7 @@
 //! - A trial begins only if it is expected to end within the budget.
 //!
 //! # Tests
-//! `tests/suite/` runs the tuner against seeded models of noisy machines, and counts false winners,
+//! `tests/slow/` runs the tuner against seeded models of noisy machines, and counts false winners,
 //! regained losses and exceeded budgets. `docs/guides/tuning.md` explains the method.
 
 mod goal;

@@ -55,7 +55,7 @@ mod tests {
     fn a_shell_reads_the_words_that_were_quoted() {
         let words = ["n1", "", "a b", "it's", "$(echo a)", "`echo a`", "a;b", "~", "*", "a\\"];
         let script = format!("printf '%s|' {}", words.map(quote).join(" "));
-        let printed = Command::new("sh").args(["-c", &script]).output().unwrap().stdout;
+        let printed = Command::new("/bin/sh").args(["-c", &script]).output().unwrap().stdout;
         assert_eq!(String::from_utf8(printed).unwrap(), words.join("|") + "|");
     }
 }

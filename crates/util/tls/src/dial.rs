@@ -81,6 +81,7 @@ mod tests {
     }
 
     #[tokio::test]
+    #[ignore = "slow set: real sockets wait for real time"]
     async fn silent_and_refusing_addresses_do_not_hide_one_that_accepts() {
         // With a full backlog, the kernel responds to no further connection.
         let (listener, closed) = (bound().listen(0).unwrap(), bound());

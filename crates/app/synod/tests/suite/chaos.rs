@@ -32,7 +32,7 @@ fn a_cluster_survives_faults_and_leaves_no_data() {
 fn a_command_finds_the_cluster_and_decides_the_exit_code() {
     let directory = tempfile::tempdir().unwrap();
     let script = r#""$0" --timeout 60 put greeting hello && exit 42"#;
-    let flags = ["--nodes=1", "--faults=none", "--", "sh", "-c", script, synod_binary()];
+    let flags = ["--nodes=1", "--faults=none", "--", "/bin/sh", "-c", script, synod_binary()];
     assert_eq!(report(&chaos(directory.path(), &flags), 42)["command_exit_code"], 42);
 }
 

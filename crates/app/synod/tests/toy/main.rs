@@ -53,6 +53,9 @@ fn main() -> ExitCode {
     // The arguments of `cargo test` that select tests.
     let (flags, names): (Vec<_>, Vec<_>) =
         std::env::args().skip(1).partition(|it| it.starts_with('-'));
+    if flags.iter().any(|flag| flag == "--ignored") {
+        return ExitCode::SUCCESS;
+    }
     if flags.iter().any(|it| it == "--list") {
         println!("{TEST}: test");
     } else if names.is_empty() || names.iter().any(|name| TEST.contains(name)) {

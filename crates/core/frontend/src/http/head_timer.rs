@@ -107,6 +107,7 @@ mod tests {
     }
 
     #[tokio::test]
+    #[ignore = "slow set: real sockets wait for real time"]
     async fn an_idle_connection_stays_and_half_a_request_ends_it_soon() {
         let mut client = connect(Duration::from_secs(3600)).await;
         for _ in 0..3 {
@@ -118,6 +119,7 @@ mod tests {
     }
 
     #[tokio::test]
+    #[ignore = "slow set: real sockets wait for real time"]
     async fn an_idle_connection_does_not_stay_for_ever() {
         let mut client = connect(2 * HEAD_TIMEOUT).await;
         ask(&mut client).await;

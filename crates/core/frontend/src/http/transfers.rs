@@ -229,6 +229,7 @@ mod tests {
     use tokio::sync::watch;
 
     #[tokio::test]
+    #[ignore = "slow set: real sockets wait for real time"]
     async fn a_client_that_stops_reading_loses_its_connection() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();

@@ -4,7 +4,6 @@ mod common;
 mod random;
 mod script;
 
-mod counter;
 mod decline;
 mod directed_faults;
 mod figure_eight;

@@ -11,7 +11,7 @@
 //! - What a page reads of the key space is bounded by [`limits`], and is read outside of the threads that serve clients.
 //!
 //! # Tests
-//! Modules are tested beside their code. `synod/tests/suite/console.rs` requests the pages of real nodes, and `tests/console/`
+//! Modules are tested beside their code. `synod/tests/slow/console.rs` requests the pages of real nodes, and `tests/console/`
 //! uses them in a browser.
 
 mod cpu;

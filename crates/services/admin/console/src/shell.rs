@@ -41,6 +41,7 @@ mod tests {
         #![proptest_config(ProptestConfig::with_cases(32))]
 
         #[test]
+        #[ignore = "slow set: needs bash"]
         fn a_shell_gets_the_words_back(
             words in prop::collection::vec("[ -~\n\t\u{1b}\u{202e}é]{0,12}", 1..30),
         ) {

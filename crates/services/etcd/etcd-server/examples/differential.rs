@@ -16,7 +16,7 @@
 
 #![allow(missing_docs, clippy::unwrap_used, reason = "a tool for those who work on Synod")]
 
-#[path = "../tests/suite/common/mod.rs"]
+#[path = "../tests/slow/common/mod.rs"]
 mod common;
 
 use common::differential::explained::reason;

@@ -11,7 +11,7 @@
 //! - No protocol's codes or texts are here.
 //!
 //! # Tests
-//! `tests/suite/` runs the service on real nodes in one process. `tests/files/` kills nodes under real clients, and the
+//! `tests/slow/` runs the service on real nodes in one process. `tests/files/` kills nodes under real clients, and the
 //! simulator runs the decisions.
 
 mod buckets;

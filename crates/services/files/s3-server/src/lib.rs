@@ -21,7 +21,7 @@
 //! - `synod-files-server` decides on rights and conditions. Only this crate has S3's error codes.
 //!
 //! # Tests
-//! Parsers are tested beside their code, signatures with values that botocore computed. `tests/suite/` sends raw HTTP to a
+//! Parsers are tested beside their code, signatures with values that botocore computed. `tests/slow/` sends raw HTTP to a
 //! real node, and `tests/files/` runs real clients.
 
 mod ambiguity;

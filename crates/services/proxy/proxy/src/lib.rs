@@ -10,7 +10,7 @@
 //! - `hyper` parses and frames all HTTP.
 //!
 //! # Tests
-//! Headers are tested beside their module. `tests/suite/` has real clients and servers on loopback.
+//! Headers are tested beside their module. `tests/slow/` has real clients and servers on loopback.
 
 mod address;
 mod answer;

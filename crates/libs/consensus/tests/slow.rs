@@ -1,7 +1,7 @@
 //! Property: the crate's example works: a counter survives the loss of its leader, under both
 //! protocols.
 
-#[path = "../../examples/counter.rs"]
+#[path = "../examples/counter.rs"]
 mod example;
 
 #[test]

@@ -12,7 +12,6 @@ mod copies;
 mod damage;
 mod etcd_clients;
 mod groups;
-mod identity_crash;
 mod key_spaces;
 mod members;
 mod memory;
