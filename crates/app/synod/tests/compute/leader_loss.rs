@@ -6,12 +6,10 @@ use crate::common::cluster::Cluster;
 use crate::data::{Sales, Text, counted};
 use crate::node_loss::{HEAVY_FILES, heavy_count, heavy_query, heavy_rows, in_the_middle};
 use crate::requests::{Ended, PendingRequest, ask_mapreduce, ask_sql, scheduler_of};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 use synod_compute::wire::Progress;
 use synod_testkit::announce;
-
-/// How soon a client hears that the node that it asked is gone.
-const TOLD_WITHIN: Duration = Duration::from_secs(10);
+use tonic::Code;
 
 /// Which node schedules, seen from one that does not.
 async fn scheduler(cluster: &Cluster, sales: &Sales) -> usize {
@@ -91,7 +89,8 @@ async fn who_asked_the_killed_node_hears_of_it_and_can_ask_another() {
     let killed = Instant::now();
     let status = job.end().await.answer.unwrap_err();
     let told = killed.elapsed();
-    assert!(told < TOLD_WITHIN, "{told:?}");
+    let is_timeout = matches!(status.code(), Code::DeadlineExceeded | Code::Cancelled);
+    assert!(!is_timeout, "the closed connection ends the request: {status}");
     announce(&format!("who asked the killed node hears after {told:?}: {status}"));
     is_well(&cluster, (scheduler + 1) % 3, &sales).await;
     let rows = ask_sql(&cluster.nodes[(scheduler + 2) % 3].endpoint(), &query).await.end().await;

@@ -259,3 +259,15 @@ fn forwarded<T>(message: T, caller: &Caller) -> Request<T> {
     caller.attach(request.metadata_mut());
     request
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_request_that_has_waited_for_a_leader_in_vain_does_not_wait_again() {
+        let silent_since = Instant::now() - limits::LEADER_TIMEOUT;
+        let mut attempts = Attempts { number: 1, silent_since };
+        assert!(!attempts.may_retry(Delivered::Nothing));
+    }
+}
