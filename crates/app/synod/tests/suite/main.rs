@@ -4,6 +4,7 @@ mod common;
 
 mod chaos;
 mod kill;
+mod protocols;
 mod sagas;
 mod streams;
 mod without_compute;
