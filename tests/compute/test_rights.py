@@ -102,3 +102,24 @@ def test_settings(run: Run) -> None:
         for denied in (total, f"COPY (SELECT 1 AS one) TO '{OWN}other/' STORED AS CSV"):
             ended = cluster.attempt("sql", denied)
             expect(ended.returncode == REFUSED and "policy" in ended.stderr, f"{denied}: {ended}")
+
+
+@pytest.mark.smoke
+def test_policy_denies_one_file(run: Run) -> None:
+    """No directory, pattern, table or view leads to a file that a policy denies, even if the leader has it cached."""
+    with run.cluster(size=1) as cluster:
+        for key, word in (("a.parquet", "public"), ("hr/z.parquet", SECRET)):
+            cluster.run("sql", f"COPY (SELECT '{word}' AS word) TO '{OWN}words/{key}'")
+        bucket = Bucket(cluster.gateway("n1"), BUCKET)
+        denial = statement("Deny", "ann", "s3:GetObject", f"{BUCKET}/ann/words/hr/*")
+        bucket.try_policy(denial).expect(204, "a policy")
+        cluster.enable_authentication()
+        ann = add_user(cluster, "ann", ["readwrite", f"--files={BUCKET}/ann/"])
+        for name in (f"{OWN}words/", f"{OWN}words/hr/", f"{OWN}words/*/*.parquet"):
+            select = f"SELECT * FROM '{name}'"
+            assert [SECRET] in sql(cluster, select)
+            table = f"CREATE TEMPORARY EXTERNAL TABLE t STORED AS PARQUET LOCATION '{name}'; SELECT * FROM t"
+            view = f"CREATE TEMPORARY VIEW v AS {select}; SELECT * FROM v"
+            for query in (select, table, view, f"DESCRIBE '{name}'", f"COPY ({select}) TO '{OWN}stolen.csv'"):
+                expect_refusal(cluster, ["sql", query], "policy", "hr/z.parquet", user=ann)
+        assert sql(cluster, f"SELECT * FROM '{OWN}words/a*'", user=ann) == [["public"]]

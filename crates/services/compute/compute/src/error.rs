@@ -162,11 +162,11 @@ impl From<Failure> for Error {
 
 impl From<synod_files_server::Error> for Error {
     fn from(error: synod_files_server::Error) -> Self {
-        use synod_files_server::Error as Files;
+        use synod_files_server::{Error as Files, Refusal};
         let text = error.to_string();
         match error {
+            Files::Denied(_) | Files::Refused(Refusal::DeniedByPolicy) => Self::denied(text),
             Files::Refused(_) | Files::OldCluster => Self::invalid(text),
-            Files::Denied(_) => Self::denied(text),
             Files::Unavailable(_) | Files::Busy | Files::Unknown => Self::unavailable(text),
             Files::Full | Files::Lost | Files::Internal(_) => Self::failed(text),
         }

@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use futures::{StreamExt, TryFutureExt, TryStreamExt, stream};
 use synod_auth::{FileNeed, Need};
+use synod_files_rules::{Action, Right};
 use synod_files_server::limits::PAGE_RESULTS_MAX;
 use synod_files_server::{Blob, Download, ListRequest, Listed, Name, Object, Path, Refusal};
 
@@ -149,7 +150,31 @@ async fn select(
         results_max: PAGE_RESULTS_MAX,
     };
     list(storage, request, take).await?;
+    require_readable(storage, &listing.files).await?;
     Ok(listing)
+}
+
+/// Refuses a caller who may not download one of the files. A policy can deny a file whose directory the caller may list, and tasks
+/// read as their node.
+async fn require_readable(storage: &Storage, files: &[InputFile]) -> Result<(), Error> {
+    let right_to_read = |file: &InputFile| -> Result<Right, Error> {
+        let name = path_of(&file.url)?.name().map_err(refused)?;
+        Ok(Action::GET_OBJECT.on(&name))
+    };
+    let service = storage.files()?;
+    for page in files.chunks(PAGE_RESULTS_MAX) {
+        let rights = page.iter().map(right_to_read).collect::<Result<Vec<_>, _>>()?;
+        let denied = match service.require(&storage.access, &rights).await {
+            Ok(()) => continue,
+            Err(error) => Error::from(error),
+        };
+        let position = rights.iter().position(|right| !service.allows(&storage.access, right));
+        return Err(match position {
+            Some(position) => denied.about(&page[position].url),
+            None => denied,
+        });
+    }
+    Ok(())
 }
 
 async fn list(
