@@ -72,6 +72,29 @@ def test_answers(run: Run) -> None:
         expect("damaged" not in line, f"a division by zero blames the file: {line}")
 
 
+def test_small_joins_in_stages(run: Run) -> None:
+    """Sorts, aggregates and windows above a join of single small files get all its rows, for each kind of join."""
+    tables = write_tables(run)
+    joins = [f"FROM {left} l {kind} JOIN {right} r ON l.a = r.a" for kind in ("INNER", "LEFT", "FULL")
+             for left, right in ("ut", "tu")]
+    joins += [f"FROM u l WHERE {test} (SELECT 1 FROM t WHERE t.a = l.a)" for test in ("EXISTS", "NOT EXISTS")]
+    joins.append("FROM u l CROSS JOIN (VALUES ('a'), ('b')) m (g) LEFT JOIN t r ON l.a = r.a AND m.g = r.g")
+    forms = ("SELECT l.id {} ORDER BY 1", "SELECT count(*) {}", "SELECT l.g, count(*) {} GROUP BY 1 ORDER BY 1",
+             "SELECT l.id, rank() OVER (ORDER BY l.id) {} ORDER BY 1")
+    local_views = views(str(tables)).replace("*.parquet", "0.parquet")
+    stored_views = views(f"s3://{BUCKET}").replace("*.parquet", "0.parquet")
+    wrong = []
+    with run.cluster(size=1) as cluster:
+        store(cluster, f"s3://{BUCKET}/", tables)
+        for query in (form.format(join) for form in forms for join in joins):
+            expected = duckdb(local_views + query)
+            for settings in (IN_STAGES, "SET datafusion.execution.target_partitions = 1; "):
+                rows = sql(cluster, settings + stored_views + query)
+                if [[parsed(field) for field in row] for row in rows] != expected:
+                    wrong.append(settings + query)
+    assert not wrong, "\n".join(wrong)
+
+
 def parsed(field: str) -> int | str | None:
     """The queries return integers and letters."""
     return None if field == "" else int(field) if field.lstrip("-").isdigit() else field

@@ -4,6 +4,7 @@
 //! looks for more.
 
 mod aggregates;
+mod broadcast_join;
 mod common_type;
 mod constant_keys;
 mod in_subquery;
@@ -40,6 +41,7 @@ pub(super) fn build(mut builder: SessionStateBuilder) -> Result<SessionState> {
     pushdown::confine(builder.physical_optimizers().get_or_insert_default());
     let mut state = builder
         .with_type_planner(Arc::new(times::Planner))
+        .with_query_planner(Arc::new(broadcast_join::PlannerForStages))
         .with_analyzer_rules(vec![Arc::new(Corrections)])
         .with_physical_optimizer_rule(Arc::new(nested_loop::OneProbeTask))
         .with_physical_optimizer_rule(Arc::new(constant_keys::SortByConstantKeys))

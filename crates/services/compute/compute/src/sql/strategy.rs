@@ -10,6 +10,7 @@ use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::datasource::source_as_provider;
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::LogicalPlan;
+use datafusion::physical_planner::{DefaultPhysicalPlanner, PhysicalPlanner};
 use datafusion::prelude::SessionContext;
 use tonic::Status;
 
@@ -106,7 +107,9 @@ async fn cheapest(
     {
         let mut state = state.clone();
         state.config_mut().options_mut().execution.target_partitions = engine.task_threads;
-        let physical = state.query_planner().create_physical_plan(&optimized, &state).await;
+        // The session's own planner gives up joins that only stages cannot run.
+        let physical =
+            DefaultPhysicalPlanner::default().create_physical_plan(&optimized, &state).await;
         let physical = physical.map_err(Error::of_planning)?;
         let codec = session.scope.leader_term.sessions().codec();
         if let Some(task) = SingleTaskExec::of(physical, codec.physical_extension_codec()) {
