@@ -113,6 +113,14 @@ def test_store_is_emptied(run: Run) -> None:
         cluster.run("backup", "verify", *store.words())
 
 
+def test_omitted_durations(run: Run) -> None:
+    """Scheduling again, as for a new access key, keeps the retention."""
+    with second_synod(run.synod, run.directory) as store, run.etcd_cluster(size=1) as cluster:
+        store.schedule(cluster, "--every=1h", "--keep=365d", "--keep-all=14d")
+        again = store.schedule(cluster)
+        assert (again["every"], again["keep"], again["keep_all"]) == ("1h", "365d", "14d")
+
+
 def test_member_lacks_master_key(run: Run) -> None:
     """Its backups take the key from the one before. If there is none, they fail."""
     with (second_synod(run.synod, run.directory) as store,

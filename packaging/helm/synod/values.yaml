@@ -45,8 +45,9 @@ backup:
   secret: ""
   # The key in that Secret with the CA certificates of an https:// store.
   caKey: ""
-  every: 30s
-  keep: 30d
+  # If empty, they stay as the cluster has them: at first, 30s and 30d.
+  every: ""
+  keep: ""
 
 storage:
   size: 50Gi

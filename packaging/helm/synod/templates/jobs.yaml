@@ -9,7 +9,13 @@
 {{- end }}
 {{- if $backup.url }}
 {{- $_ := required "backups need credentials and a recovery key: set `backup.secret` to a Secret that has them" $backup.secret }}
-{{- $flags := list "--recovery-key-file" "/etc/backup/recovery-key" "--every" $backup.every "--keep" $backup.keep }}
+{{- $flags := list "--recovery-key-file" "/etc/backup/recovery-key" }}
+{{- with $backup.every }}
+{{- $flags = concat $flags (list "--every" .) }}
+{{- end }}
+{{- with $backup.keep }}
+{{- $flags = concat $flags (list "--keep" .) }}
+{{- end }}
 {{- $_ := set $commands "backup" (concat (list "backup" "schedule" $backup.url) $flags) }}
 {{- end }}
 {{- range $name, $arguments := $commands }}

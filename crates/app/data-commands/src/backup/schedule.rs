@@ -1,5 +1,8 @@
 //! `synod backup schedule`, `unschedule`, `run`, `status` and `new-key`.
 
+mod durations;
+
+use self::durations::DurationFlags;
 use super::location::{Bucket, StoreFlags, open};
 use clap::Args;
 use serde_json::json;
@@ -9,7 +12,6 @@ use synod_api::synod::backup::v1::{self as pb, BackupSchedule, ScheduleStatus};
 use synod_backup::repository::RecoveryKey;
 use synod_backup_server::store_address;
 use synod_cli::connection::Cluster;
-use synod_cli::duration::parse_days;
 use synod_cli::output::Report;
 use synod_cli::problem::Problem;
 use synod_cli::{Global, text};
@@ -18,7 +20,8 @@ use synod_client::Kind;
 /// Notes for the help.
 pub(super) const HELP: &str = "\
 The cluster then saves what has changed at each interval, deletes old backups, and verifies the rest.
-The command replaces an earlier schedule. The bucket must exist, and every member must reach it.
+If the cluster has a schedule, the durations that you omit stay as they are.
+The bucket must exist, and every member must reach it.
 
 Backups are encrypted with the cluster's recovery key. If it has none, the command prints a new one.
 Keep it away from the cluster: no backup can be restored without it.
@@ -26,12 +29,6 @@ Keep it away from the cluster: no backup can be restored without it.
 Example:
   export AWS_ENDPOINT_URL=https://s3.example.com AWS_ACCESS_KEY_ID=... AWS_SECRET_ACCESS_KEY=...
   synod backup schedule s3://offsite/synod";
-
-/// How long every backup stays by default: mistakes of a Friday evening are found by Sunday.
-const KEEP_ALL_DEFAULT: Duration = Duration::from_secs(2 * 24 * 3600);
-
-/// What health allows by default beyond two intervals, for a failover or a large upload.
-const WARNING_MARGIN: Duration = Duration::from_secs(4 * 60);
 
 /// How long the member may take to try the store, with its retries.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(90);
@@ -45,21 +42,8 @@ pub struct Schedule {
     /// Where the backups go
     #[arg(value_name = "s3://BUCKET/PREFIX", value_parser = Bucket::parse)]
     location: Bucket,
-    /// The interval of backups
-    #[arg(long, default_value = "30s", value_name = "DURATION", value_parser = parse_days)]
-    every: Duration,
-    /// How long the first backup of each day stays
-    #[arg(long, default_value = "30d", value_name = "DURATION", value_parser = parse_days)]
-    keep: Duration,
-    /// How long every backup stays [default: 2d, or --keep if that is less]
-    #[arg(long, value_name = "DURATION", value_parser = parse_days)]
-    keep_all: Option<Duration>,
-    /// The period in which the cluster reads all stored bytes once
-    #[arg(long, default_value = "30d", value_name = "DURATION", value_parser = parse_days)]
-    verify_every: Duration,
-    /// Health warns if the newest complete backup is older [default: two intervals and 4m]
-    #[arg(long, value_name = "DURATION", value_parser = parse_days)]
-    warn_after: Option<Duration>,
+    #[command(flatten)]
+    durations: DurationFlags,
     #[command(flatten)]
     store: StoreFlags,
 }
@@ -73,22 +57,12 @@ impl Schedule {
                 "WARNING: AWS_SESSION_TOKEN is set, so the backups fail once these credentials expire. Use an access key that lasts"
             );
         }
-        let milliseconds = |duration: Duration| duration.as_millis().try_into().unwrap_or(u64::MAX);
-        let schedule = BackupSchedule {
-            store: Some(store),
-            every_ms: milliseconds(self.every),
-            keep_all_ms: milliseconds(self.keep_all.unwrap_or(self.keep.min(KEEP_ALL_DEFAULT))),
-            keep_ms: milliseconds(self.keep),
-            verify_every_ms: milliseconds(self.verify_every),
-            warn_after_ms: milliseconds(
-                self.warn_after
-                    .unwrap_or(self.every.saturating_mul(2).saturating_add(WARNING_MARGIN)),
-            ),
-        };
         let cluster =
             Cluster::new(&Global { timeout: global.timeout.max(PROBE_TIMEOUT), ..global.clone() })?;
-        let drawn = (given.is_none() && show(&cluster).await?.recovery_key_id == 0)
-            .then(RecoveryKey::generate);
+        let current = confirmed_status(&cluster).await?;
+        let drawn = (given.is_none() && current.recovery_key_id == 0).then(RecoveryKey::generate);
+        let schedule =
+            BackupSchedule { store: Some(store), ..self.durations.apply(current.schedule) };
         let set = set(&cluster, Some(schedule), given.as_ref().or(drawn.as_ref())).await;
         if let (Some(key), Err(Problem::Unknown(_) | Problem::Unavailable(_))) = (&drawn, &set) {
             eprintln!(
@@ -127,6 +101,16 @@ async fn show(cluster: &Cluster) -> Result<ScheduleStatus, Problem> {
             Client::new(channel).show(pb::ShowScheduleRequest {}).await
         })
         .await
+}
+
+/// The status as a majority confirms it. `Show` alone may answer with an older, shorter retention.
+async fn confirmed_status(cluster: &Cluster) -> Result<ScheduleStatus, Problem> {
+    // Without a schedule and a key, `Set` changes nothing.
+    match set(cluster, None, None).await {
+        // A cluster without a recovery key refuses it, and has no schedule either.
+        Err(Problem::Refused(_)) => show(cluster).await,
+        confirmed => confirmed,
+    }
 }
 
 pub(super) async fn status(cluster: &Cluster) -> Result<Report, Problem> {
