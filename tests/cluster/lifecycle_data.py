@@ -19,7 +19,7 @@ from tests.compute.tools import postgres_url, psql
 from tests.files.buckets import BY_DEFAULT, BYPASS, Bucket, customer_key, expiry, locked, rule
 from tests.files.disk import INLINE_BYTES_MAX, copies, marks_of_parts
 from tests.hadoop.webhdfs import Status, WebHdfs, expect_exception
-from tests.harness.checks import Failed, eventually, expect, wait_for
+from tests.harness.checks import Failed, eventually, expect
 from tests.harness.cluster import (
     CLIENT_PORT,
     DAY_SECONDS,
@@ -795,9 +795,8 @@ class Feeds(Kind):
             self.cluster.is_refused("topic", "stop", "app-feed", at=node, user=APP)
 
     def expect_stopped(self) -> None:
-        wait_for(
-            "the feed stops", lambda: self.cluster.read("topic", "describe", "app-feed")["feed"]["stopped_because"]
-        )
+        eventually(lambda: expect(bool(self.cluster.read("topic", "describe", "app-feed")["feed"]["stopped_because"]),
+                                  "the feed does not stop"))
         self.cluster.is_refused("topic", "resume", "app-feed")
 
     def resume(self) -> None:

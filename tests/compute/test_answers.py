@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from tests.compute.tools import IN_STAGES, SOURCES, duckdb, expect_refusal, postgres_url, rows_of, sql, store
-from tests.harness.checks import expect, in_parallel
+from tests.harness.checks import Failed, expect, in_parallel
 from tests.harness.cluster import BUCKET, REFUSED
 from tests.harness.run import Run
 
@@ -53,17 +53,18 @@ def test_answers(run: Run) -> None:
     with run.cluster() as cluster:
         store(cluster, f"s3://{BUCKET}/", tables)
 
-        def differences(query: str) -> list[str]:
+        def differences(query: str) -> list[Failed]:
             expected, found = comparable(duckdb(views(str(tables)) + query)), []
             for settings in ("", IN_STAGES):
                 ended = cluster.attempt("--output=csv", "sql", settings + views(f"s3://{BUCKET}") + query)
                 rows = comparable([[parsed(it) for it in row] for row in rows_of(ended.stdout)])
                 if ended.returncode != 0 or rows != expected:
-                    found.append(f"{settings}{query}: {len(rows)} rows, DuckDB {len(expected)}; {ended.stderr[:300]}")
+                    text = f"{settings}{query}: {len(rows)} rows, DuckDB {len(expected)}; {ended.stderr[:300]}"
+                    found.append(Failed(text))
             return found
 
         wrong = [line for lines in in_parallel(differences, queries, 2) for line in lines]
-        expect(not wrong, "\n".join(wrong))
+        expect(not wrong, "\n".join(map(str, wrong)))
         run.say(f"{len(queries)} queries")
         table = f"'s3://{BUCKET}/t/'"
         expect(sql(cluster, "SELECT [1, 2], {'a': 1}") == [["[1, 2]", "{a: 1}"]], "CSV lacks lists or structs")
@@ -91,8 +92,8 @@ def test_small_joins_in_stages(run: Run) -> None:
             for settings in (IN_STAGES, "SET datafusion.execution.target_partitions = 1; "):
                 rows = sql(cluster, settings + stored_views + query)
                 if [[parsed(field) for field in row] for row in rows] != expected:
-                    wrong.append(settings + query)
-    assert not wrong, "\n".join(wrong)
+                    wrong.append(Failed(settings + query))
+    assert not wrong, "\n".join(map(str, wrong))
 
 
 def parsed(field: str) -> int | str | None:

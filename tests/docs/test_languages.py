@@ -19,7 +19,7 @@ from tests.harness.installs import go_program, npm_program
 from tests.harness.paths import ROOT
 from tests.harness.processes import Command
 
-pytestmark = pytest.mark.awaits_data
+pytestmark = pytest.mark.never_repeated
 
 # The lock is taken, the key is put, and the lock is released.
 HISTORY = [("PUT", "greeter"), ("PUT", "greeting"), ("DELETE", "greeter")]

@@ -26,7 +26,7 @@ from tests.harness.paths import ROOT
 from tests.harness.s3 import KIB, AccessKey, Content, Gateway
 from tests.zookeeper.installs import kazoo
 
-pytestmark = pytest.mark.awaits_data
+pytestmark = pytest.mark.never_repeated
 
 AS_APP = "set -a; . ./billing.env; "
 KCAT = ("kcat -b $KAFKA_BOOTSTRAP_SERVERS -X security.protocol=$KAFKA_SECURITY_PROTOCOL "

@@ -14,7 +14,7 @@ from tests.files.clients import python_programs
 from tests.harness.checks import expect, need
 from tests.harness.paths import ROOT
 
-pytestmark = pytest.mark.awaits_data
+pytestmark = pytest.mark.never_repeated
 
 # Ends the output of a command, and is followed by its exit code.
 MARK = "end of command: "

@@ -11,7 +11,7 @@ from tests.harness.cluster import Cluster
 from tests.harness.installs import go_program
 from tests.harness.processes import Command, free_ports, output, started
 
-pytestmark = pytest.mark.awaits_data
+pytestmark = pytest.mark.never_repeated
 
 # The zone `synod.test` below the default prefix. The last part of a key only tells records apart.
 ZONE = "/skydns/test/synod"

@@ -10,7 +10,7 @@ from tests.harness.cluster import Cluster
 from tests.harness.installs import go_program
 from tests.harness.processes import started
 
-pytestmark = pytest.mark.awaits_data
+pytestmark = pytest.mark.never_repeated
 
 
 def test_kubernetes(cluster: Cluster, directory: pathlib.Path) -> None:

@@ -36,7 +36,7 @@ from tests.harness.installs import go_program, npm_program
 from tests.harness.processes import Command
 from tests.harness.run import Run
 
-pytestmark = pytest.mark.awaits_data
+pytestmark = pytest.mark.never_repeated
 
 # Rounds that the program must complete between two kills.
 ROUNDS_BETWEEN = 2

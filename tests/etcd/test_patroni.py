@@ -20,7 +20,7 @@ from tests.harness.checks import Fatal, need, wait_for
 from tests.harness.cluster import Cluster
 from tests.harness.processes import free_ports, output, started
 
-pytestmark = pytest.mark.awaits_data
+pytestmark = pytest.mark.never_repeated
 
 # The shortest that Patroni accepts. Without a renewal for so long, the primary loses its role.
 TTL_SECONDS = 20

@@ -8,7 +8,7 @@ from tests.etcd.installs import SOURCES, users
 from tests.harness.cluster import Cluster
 from tests.harness.processes import output_of
 
-pytestmark = pytest.mark.awaits_data
+pytestmark = pytest.mark.never_repeated
 
 
 def test_tooz(cluster: Cluster, directory: pathlib.Path) -> None:

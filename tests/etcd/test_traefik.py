@@ -12,7 +12,7 @@ from tests.harness.checks import eventually, wait_for
 from tests.harness.cluster import Cluster
 from tests.harness.processes import Command, free_ports, started
 
-pytestmark = pytest.mark.awaits_data
+pytestmark = pytest.mark.never_repeated
 
 
 class Service(http.server.BaseHTTPRequestHandler):

@@ -7,12 +7,16 @@ import random
 from collections.abc import Callable, Iterator
 from typing import Any
 
+import pytest
+
 from tests.hadoop.hdfs import real_hdfs
 from tests.hadoop.webhdfs import METHODS, Status, WebHdfs, exception_of, webhdfs
 from tests.harness.checks import expect
 from tests.harness.processes import SHORT_LIVED_JVM
 from tests.harness.run import Run
 from tests.harness.s3 import Fields, Response
+
+pytestmark = pytest.mark.never_repeated
 
 BUCKET, TOP = "/t", "/t/top"
 # Before each scripted request. `no` and `new` are absent.

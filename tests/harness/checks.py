@@ -4,6 +4,7 @@ import concurrent.futures
 import os
 import pathlib
 import shutil
+import subprocess
 import time
 from collections.abc import Callable, Iterable
 from typing import TypeVar
@@ -48,6 +49,13 @@ class Clock:
 
 
 CLOCK = Clock()
+
+
+def is_timeout(error: BaseException) -> bool:
+    # pytest's failures are no `Exception`. The benchmarks use this module without pytest.
+    if not isinstance(error, Exception):
+        return str(error).endswith("from pytest-timeout.")
+    return isinstance(error, TimedOut | TimeoutError | subprocess.TimeoutExpired)
 
 
 def expect(condition: bool, what: str) -> None:

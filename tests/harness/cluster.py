@@ -22,6 +22,7 @@ from tests.harness.checks import (
     eventually,
     expect,
     expect_in_time,
+    is_timeout,
     need,
     wait_for,
 )
@@ -316,6 +317,12 @@ class Cluster:
         """Afterwards, checks that no node has ended by itself, and kills all."""
         try:
             yield self
+        except BaseException as failure:
+            # A node that has crashed is no reason to repeat the test.
+            if is_timeout(failure):
+                self.expect_alive()
+            raise
+        else:
             self.expect_alive()
         finally:
             self.kill(*self.running())

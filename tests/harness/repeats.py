@@ -13,13 +13,12 @@ import gc
 import pathlib
 import re
 import shutil
-import subprocess
 from collections.abc import Generator
 
 import pytest
 from _pytest.runner import runtestprotocol
 
-from tests.harness.checks import Failed, Fatal, TimedOut
+from tests.harness.checks import Failed, Fatal, is_timeout
 from tests.harness.paths import INSTALLS
 
 EARLIER_FAILURES = pytest.StashKey[list[BaseException]]()
@@ -33,23 +32,18 @@ def kept_logs(item: pytest.Item) -> pathlib.Path:
     return INSTALLS / "logs" / re.sub(r"[^\w.-]+", "_", item.nodeid)
 
 
-def is_timeout(error: BaseException) -> bool:
-    if isinstance(error, pytest.fail.Exception):
-        return "from pytest-timeout" in str(error)
-    return isinstance(error, TimedOut | TimeoutError | subprocess.TimeoutExpired)
-
-
 def failed_checks() -> list[BaseException]:
     """The exceptions of failed checks that anything in this process still refers to."""
     gc.collect()
-    kinds = (AssertionError, Failed, Fatal, pytest.fail.Exception)
+    # The last three are how a reader ends if it meets missing or garbled data.
+    kinds = (AssertionError, Failed, Fatal, pytest.fail.Exception, LookupError, TypeError, ValueError)
     # `isinstance` would run the code of libraries' lazy proxies.
     failures = [value for value in gc.get_objects() if issubclass(type(value), kinds)]
     return [failure for failure in failures if not is_timeout(failure)]
 
 
 def only_timed_out(item: pytest.Item, error: BaseException) -> bool:
-    if not is_timeout(error) or item.get_closest_marker("awaits_data"):
+    if not is_timeout(error) or item.get_closest_marker("never_repeated"):
         return False
     return all(failure in item.stash[EARLIER_FAILURES] for failure in failed_checks())
 

@@ -28,7 +28,8 @@ def test_repeats(directory: pathlib.Path, workers: int) -> None:
     flaky = dict(re.findall(r"^FLAKY \S+::(\w+) - first output: (.*)", output, re.MULTILINE))
     assert set(flaky) == {"test_slow_test", "test_slow_program", "test_slow_node"}, output
     assert re.findall(r"^FAILED AGAIN \S+::(\w+)", output, re.MULTILINE) == ["test_hangs_always"], output
-    assert "8 failed, 3 passed" in output
+    assert "9 failed, 3 passed" in output
+    assert "n1 has ended with 1" in output
     first = pathlib.Path(flaky["test_slow_test"])
     assert "printed at first" in first.read_text()
     assert first.with_name("node.log").read_text() == "logged at first"

@@ -20,7 +20,7 @@ from collections.abc import Callable, Generator
 
 from tests.backups.stores import proxied, status
 from tests.files.test_repair import damage
-from tests.harness.checks import eventually, expect, need, wait_for
+from tests.harness.checks import eventually, expect, need
 from tests.harness.cluster import BUCKET, CLIENT_PORT, DISK_BYTES, PEER_PORT, RESERVE_BYTES, SAGAS_ON_LOOPBACK, Cluster
 from tests.harness.processes import started
 from tests.harness.run import Run
@@ -327,7 +327,7 @@ def test_bad_store(run: Run) -> Steps:
         way.store.schedule(cluster, "--every=1s", "--warn-after=10s", "--verify-every=1s")
         yield cluster, prometheus
         way.before = lambda method, target: 404 if method == "GET" and "/chunks/" in target else None
-        wait_for("the damage is found", lambda: status(cluster)["damaged_objects"])
+        eventually(lambda: expect(status(cluster)["damaged_objects"] > 0, "the damage is not found"))
         way.before = lambda *_: 403
         yield cluster, prometheus
         way.before = None

@@ -27,7 +27,7 @@ from tests.streams.test_backups import restore
 from tests.streams.test_rights import add_user, target
 from tests.streams.test_topics import only_result
 
-pytestmark = pytest.mark.awaits_data
+pytestmark = pytest.mark.never_repeated
 
 USER = ("application", "its password")
 # The topics of Kafka's word count.

@@ -14,6 +14,8 @@ from tests.streams.installs import kcat
 from tests.streams.nodes import streams_cluster
 from tests.streams.wire import create_topic, leaders
 
+pytestmark = pytest.mark.never_repeated
+
 CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
 
 

@@ -14,7 +14,7 @@ from tests.harness.run import Run
 from tests.streams.installs import BUILD, SOURCES, library, python
 from tests.streams.nodes import streams_cluster
 
-pytestmark = pytest.mark.awaits_data
+pytestmark = pytest.mark.never_repeated
 
 # Only grows.
 PASSING = SOURCES / "kafka-python-passing.txt"

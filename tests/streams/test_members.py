@@ -5,6 +5,8 @@ import threading
 from collections.abc import Iterator
 from typing import Any
 
+import pytest
+
 from tests.harness.checks import eventually, expect
 from tests.harness.cluster import Cluster
 from tests.harness.run import Run
@@ -12,6 +14,8 @@ from tests.streams.installs import library
 from tests.streams.nodes import streams_cluster
 from tests.streams.test_kills import stable
 from tests.streams.wire import coordinator, create_topic
+
+pytestmark = pytest.mark.never_repeated
 
 PARTITIONS = 6
 

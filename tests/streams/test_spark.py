@@ -15,7 +15,7 @@ from tests.streams.clients import Target, producer
 from tests.streams.installs import BUILD, SOURCES
 from tests.streams.wire import create_topic
 
-pytestmark = pytest.mark.awaits_data
+pytestmark = pytest.mark.never_repeated
 
 # Of `programs/spark/pom.xml`.
 SPARK_VERSION = "4.3"

@@ -20,7 +20,7 @@ from tests.streams.test_kills import stable
 from tests.streams.transactional import Transactional
 from tests.streams.wire import batch, leader, now_ms
 
-pytestmark = pytest.mark.awaits_data
+pytestmark = pytest.mark.never_repeated
 
 # `fill`, `join` and `leave` are done by a producer and by a consumer of the group `g`.
 SCRIPT = """

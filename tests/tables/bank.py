@@ -56,10 +56,12 @@ def transferring(cluster: Cluster) -> Iterator[Transfers]:
     with started([python_programs("boto3") / "python", program, str(ACCOUNTS), *urls], transfers.log,
                  env=clean_environment(cluster.directory), stdin=subprocess.PIPE) as process:
         transfers.await_progress()
-        yield transfers
-        process.communicate(timeout=TIMEOUT_SECONDS)
+        try:
+            yield transfers
+            process.communicate(timeout=TIMEOUT_SECONDS)
+        finally:
+            transfers.check()
         assert process.returncode == 0
-    transfers.check()
 
 
 def audit(cluster: Cluster, padding: int) -> set[str]:

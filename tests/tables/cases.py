@@ -101,7 +101,7 @@ class Cases:
     client: Dynamo
     table: str
     count: int = 0
-    mismatches: list[str] = dataclasses.field(default_factory=list)
+    mismatches: list[Failed] = dataclasses.field(default_factory=list)
 
     def create(self, *key: str, more: tuple[str, ...] = (), **parameters: Any) -> Any:
         """`more` has the key attributes of indexes. On several nodes, the table is spread over as many groups."""
@@ -134,8 +134,8 @@ class Cases:
     def equal(self, what: object, got: Any, expected: Any) -> None:
         self.count += 1
         if canonical(got) != canonical(expected):
-            self.mismatches.append(f"{self.table}: {SHORT.repr(what)}: expected {SHORT.repr(expected)}, "
-                                   f"got {SHORT.repr(got)}")
+            text = f"{self.table}: {SHORT.repr(what)}: expected {SHORT.repr(expected)}, got {SHORT.repr(got)}"
+            self.mismatches.append(Failed(text))
 
     def gives(self, expected: Any, operation: str, field: str = "", /, **parameters: Any) -> None:
         """Compares the response, or one of its fields, or the error's code."""
@@ -176,8 +176,8 @@ def check(run: Run, *topics: Callable[[Cases], None], nodes: int = 1) -> None:
             try:
                 topic(cases)
             except (Failed, LookupError, OSError):
-                cases.mismatches.append(traceback.format_exc())
+                cases.mismatches.append(Failed(traceback.format_exc()))
             run.say(f"{topic.__name__}: {cases.count} cases")
             mismatches += cases.mismatches
         if mismatches:
-            pytest.fail("\n".join([f"{len(mismatches)} mismatches", *mismatches]), pytrace=False)
+            pytest.fail("\n".join([f"{len(mismatches)} mismatches", *map(str, mismatches)]), pytrace=False)

@@ -24,7 +24,7 @@ from tests.transactions.nodes import await_nothing_left, create_key_spaces
 from tests.transactions.test_feeds import await_stop, compact
 from tests.transactions.topics import ALL_PORTS, Message, await_count, client, consumer, messages, place
 
-pytestmark = pytest.mark.awaits_data
+pytestmark = pytest.mark.never_repeated
 
 ORDERS, ITEMS, CLERKS, PARTITIONS, BACKUPS = 10_000, 23, 4, 5, 3
 # After so many orders, something is killed.

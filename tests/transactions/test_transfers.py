@@ -9,6 +9,8 @@ import subprocess
 import time
 from collections.abc import Iterator
 
+import pytest
+
 from tests.files.test_backups import lose_all_disks, restore_words
 from tests.harness.cargo import example
 from tests.harness.checks import Failed, eventually, expect
@@ -38,6 +40,8 @@ from tests.transactions.nodes import (
     connect,
     gauge,
 )
+
+pytestmark = pytest.mark.never_repeated
 
 TRANSFERS_PER_KILL = 500
 KILLS_MIN = 4

@@ -16,6 +16,8 @@ from tests.zookeeper.installs import SOURCES, in_python
 from tests.zookeeper.monitors import Comparison, Server
 from tests.zookeeper.servers import Servers, mode_of, real_servers, servers_of, zookeeper_cluster
 
+pytestmark = pytest.mark.never_repeated
+
 # How often each system loses its leader, and for how long clients are watched afterwards.
 PAUSES, PAUSE_SECONDS = 3, 10
 # Idle sessions, whose clients only send pings.

@@ -16,7 +16,7 @@ from tests.harness.run import Run
 from tests.zookeeper.installs import BUILD, SOURCES, in_python, java
 from tests.zookeeper.servers import servers_of, zookeeper_cluster
 
-pytestmark = pytest.mark.awaits_data
+pytestmark = pytest.mark.never_repeated
 
 # Rounds of the recipes between two kills.
 ROUNDS_BETWEEN = 20
@@ -140,4 +140,5 @@ def test_long_entry(run: Run) -> None:
 def test_large_trees(budget: Budget) -> None:
     """The tests in Rust of real nodes, with more znodes than CI gives them."""
     budget.suite("synod", "slow", "zookeeper::", SYNOD_ZNODES=budget.of(10_000, least=2400),
-                 SYNOD_MOVES=budget.of(1000), SYNOD_EPHEMERALS=budget.of(50_000, least=10_000), SYNOD_QUEUE=budget.of(1_000_000))
+                 SYNOD_MOVES=budget.of(1000), SYNOD_EPHEMERALS=budget.of(50_000, least=10_000),
+                 SYNOD_QUEUE=budget.of(1_000_000))

@@ -3,6 +3,7 @@
 import concurrent.futures
 import fcntl
 import pathlib
+import random
 import signal
 import subprocess
 import threading
@@ -11,6 +12,7 @@ import pytest
 
 from tests.harness.checks import TimedOut, eventually, expect, expect_in_time
 from tests.harness.paths import INSTALLS
+from tests.harness.run import Run
 
 ATTEMPTED: set[str] = set()
 
@@ -84,7 +86,15 @@ def test_wrong_value_in_a_thread(is_first: bool) -> None:
     expect_in_time(not is_first, "the reader makes no progress")
 
 
-@pytest.mark.awaits_data
+def test_crashed_node(is_first: bool, directory: pathlib.Path) -> None:
+    with Run("false", "raft", directory, chance=random.Random(1)).nodes(size=1) as cluster:
+        if is_first:
+            cluster.launch("n1", cluster.synod)
+            cluster.processes["n1"].wait()
+            raise TimedOut("no node leads")
+
+
+@pytest.mark.never_repeated
 def test_lost_message(is_first: bool) -> None:
     if is_first:
         raise TimedOut("the consumer does not end")
