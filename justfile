@@ -8,14 +8,22 @@ default:
 dev *arguments:
     cargo run -- dev {{ arguments }}
 
-# Runs the tests of one crate, and its lints
+# Runs the quick tests of one crate, and its lints
 check crate:
     cargo test --package {{ crate }}
     cargo clippy --package {{ crate }} --all-targets -- --deny warnings
 
-# Runs all tests
+# Runs the quick set of tests
 test *arguments:
     cargo test {{ arguments }}
+
+# Runs the slow set of tests
+slow:
+    .ci/run slow
+
+# Runs the lints and tests that a change needs
+quick *base:
+    .ci/run quick {{ base }}
 
 # Runs everything that must pass before a change lands
 ci:

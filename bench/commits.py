@@ -204,7 +204,7 @@ def parse() -> argparse.Namespace:
     if min(arguments.rounds, arguments.requests, arguments.outage) <= 0:
         parser.error("--rounds, --requests and --outage take numbers above 0")
     if not os.path.exists(arguments.synod):
-        parser.error(f"{arguments.synod} does not exist: run `cargo build --release` first")
+        parser.error(f"{arguments.synod} does not exist: run `cargo build --release -p synod` first")
     if not os.path.isdir(arguments.directory):
         parser.error(f"{arguments.directory} is not a directory")
     return arguments

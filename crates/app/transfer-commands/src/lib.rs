@@ -6,7 +6,7 @@
 //! This crate depends on no server crate, and not on `synod-mvcc`.
 //!
 //! # Tests
-//! `files_commands.rs` and `streams.rs` in `tests/slow/` of the crate `synod` run the commands against nodes.
+//! `slow/files_commands.rs` and `suite/streams.rs` in `tests/` of the crate `synod` run the commands against nodes.
 
 #![deny(clippy::print_stderr)]
 
