@@ -52,6 +52,8 @@ pub struct StreamCounters {
     pub transactions: u64,
     /// Producers that learnt that they were fenced.
     pub fenced: u64,
+    /// Requests that a coordinator received after their producer had gone on with another one.
+    pub late_requests: u64,
     /// Commands of compaction that were proposed.
     pub compactions: u64,
     /// Commits over several groups that have appended messages.

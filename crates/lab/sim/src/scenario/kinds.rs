@@ -60,6 +60,8 @@ pub enum SetupFault {
     FinishBeforeMarkers,
     /// An abort publishes the offsets of its transaction.
     PublishOffsetsOnAbort,
+    /// A coordinator serves the request of a transactional producer as if it had just arrived.
+    ServeLateRequests,
     /// Commits append without locking their partition, so their messages can overtake each other.
     AppendWithoutLock,
     /// Feeds append without comparing their position.

@@ -4,6 +4,7 @@ mod compacted;
 mod consumers;
 mod coordinators;
 mod feeds;
+mod late_requests;
 mod orders;
 mod partitions;
 mod transactional;
@@ -17,6 +18,7 @@ use crate::schedule::Event;
 use crate::streams::{Batch, Consumer, GroupLog, KeyedLog, PartitionLog, Producer};
 use crate::violation::{Property, Violation};
 use coordinators::{Asked, Term};
+use late_requests::LateRequest;
 use std::collections::BTreeMap;
 use synod_consensus::GroupId;
 use synod_group::{Input, Proposal};
@@ -24,7 +26,7 @@ use synod_kafka_rules::compaction::Round;
 use synod_kafka_rules::groups;
 use synod_kafka_rules::producers::Resumptions;
 use synod_kafka_rules::transactions::{Ending, Holder};
-use synod_mvcc::{Command, Reader};
+use synod_mvcc::{Command, Reader, Revision};
 use transactional::Transactional;
 
 /// The client that the history names for all requests of streams.
@@ -96,6 +98,8 @@ pub enum StreamEvent {
     Coordinate(StoreIndex),
     /// A transactional producer takes the step with this number, or gives up waiting for its response.
     Transactional(usize, u64),
+    /// A store may find an earlier request of a transactional producer in its socket.
+    LateRequest(Box<LateRequest>),
     /// A store writes markers, aborts transactions, or compacts.
     Finish,
     /// A store takes a step of the change feed.
@@ -116,6 +120,7 @@ impl StreamEvent {
             | Self::Ended(place, ..) => Some(*place),
             Self::Producer(_)
             | Self::Transactional(..)
+            | Self::LateRequest(_)
             | Self::Finish
             | Self::Follow
             | Self::Maintain
@@ -149,7 +154,9 @@ pub enum Waiter {
         producer: usize,
         turn: u64,
         holder: Option<Holder>,
+        claim: Revision,
     },
+    LateRequest(Box<LateRequest>),
     Markers(Vec<Ending>),
     Compaction(Box<Round>),
     Nobody,
@@ -197,6 +204,7 @@ impl Sim {
             }
             StreamEvent::Coordinate(place) => self.coordinate(place),
             StreamEvent::Transactional(producer, turn) => self.transactional_acts(producer, turn),
+            StreamEvent::LateRequest(late) => self.serve_late(late),
             StreamEvent::Finish => self.maintain_compacted(),
             StreamEvent::Propose(place, waiter, command) => {
                 self.propose_for(waiter, (place, GroupId::DEFAULT), *command)
@@ -212,9 +220,10 @@ impl Sim {
                 Waiter::OffsetFetch { consumer, turn } => {
                     self.fetch_offsets(place, (consumer, turn), &response)
                 }
-                Waiter::Transactional { producer, turn, holder } => {
-                    self.transactional_receives(place, (producer, turn), holder, &response)
+                Waiter::Transactional { producer, turn, holder, claim } => {
+                    self.transactional_receives((place, claim), (producer, turn), holder, &response)
                 }
+                Waiter::LateRequest(late) => self.late_request_ended(&late, &response),
                 Waiter::Markers(endings) => self.markers_ended(place, &endings, &response),
                 Waiter::Compaction(mut round) => {
                     if let Response::Applied { applied, .. } = &*response

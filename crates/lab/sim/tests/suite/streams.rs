@@ -8,7 +8,7 @@ use synod_mvcc::KeySpaceFault;
 use synod_sim::{InjectedFault, Property, Scenario, SetupFault, run};
 
 fn clients_are_served(protocol: Protocol) {
-    let mut seen = [0; 11];
+    let mut seen = [0; 12];
     for seed in 0..budget(4, 200) {
         let report = run(Scenario::with_streams(seed, protocol, Scenario::stores_of(seed)));
         if let Some(violation) = report.violation {
@@ -25,6 +25,7 @@ fn clients_are_served(protocol: Protocol) {
             streams.commits,
             streams.transactions,
             streams.fenced,
+            streams.late_requests,
             streams.compactions,
             report.counters.moved_out,
         ];
@@ -109,6 +110,11 @@ fn a_marker_that_is_lost_is_caught() {
 #[test]
 fn an_offset_that_an_abort_publishes_is_caught() {
     breaks_messages(0, SetupFault::PublishOffsetsOnAbort);
+}
+
+#[test]
+fn a_late_request_that_acts_on_a_later_transaction_is_caught() {
+    breaks_messages(0, SetupFault::ServeLateRequests);
 }
 
 #[test]

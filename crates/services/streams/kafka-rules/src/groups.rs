@@ -13,7 +13,7 @@
 mod coordinator;
 mod group;
 mod join;
-mod keys;
+pub(crate) mod keys;
 mod limits;
 mod messages;
 mod offsets;

@@ -12,6 +12,7 @@ use synod_kafka_rules::brokers::Broker;
 use synod_kafka_rules::topics::{Topic, unknown_topic};
 use synod_kafka_wire::{ErrorCode, RequestHeader};
 use synod_memory::Pool;
+use synod_mvcc::Revision;
 use synod_partitions::PartitionId;
 
 /// Who asks, and in which version.
@@ -21,6 +22,8 @@ pub(crate) struct Call {
     /// The client's access to the service group.
     pub(crate) access: Access,
     pub(crate) header: RequestHeader,
+    /// A revision of the service group that the node had applied before the request reached it.
+    pub(crate) arrived_after: Revision,
     /// Whether the connection has TLS. The client is sent only to ports of the same kind.
     pub(crate) is_encrypted: bool,
     /// The first refusal in the response, for the accounting.

@@ -4,6 +4,7 @@
 //! request runs once those before it have their responses.
 
 use crate::append_queue::AppendQueues;
+use crate::arrival::Arrivals;
 use crate::dispatch::dispatch;
 use crate::errors::of_topics;
 use crate::frames::{Frames, Reservation, invalid};
@@ -26,6 +27,7 @@ use synod_frontend::{
 use synod_kafka_wire::api_versions::ApiVersionsResponse;
 use synod_kafka_wire::{Request, RequestHeader, Response, decode_request, encode_response};
 use synod_memory::Pool;
+use synod_mvcc::Revision;
 use synod_tls::Stream;
 use tokio::io::{AsyncWriteExt, BufWriter, WriteHalf};
 use tokio::sync::mpsc;
@@ -124,22 +126,28 @@ impl Connection {
         responses: mpsc::Sender<(Pending, Reservation)>,
     ) -> io::Result<()> {
         let mut closed = std::pin::pin!(self.port.frontend.closing.clone().signal());
+        let mut arrivals = Arrivals::new(&self.port.streams);
         loop {
             let bytes_max = self.login.frame_bytes_max();
+            let arrived_after = tokio::select! {
+                biased;
+                () = &mut closed => return Ok(()),
+                arrived_after = arrivals.next(frames) => arrived_after?,
+            };
             let next = tokio::select! {
                 biased;
                 () = &mut closed => None,
                 next = frames.next(bytes_max) => next?,
             };
             let Some((frame, reservation)) = next else { return Ok(()) };
-            let pending = self.begin(frame).await?;
+            let pending = self.begin(frame, arrived_after).await?;
             if responses.send((pending, reservation)).await.is_err() || self.login.has_failed() {
                 return Ok(());
             }
         }
     }
 
-    async fn begin(&mut self, frame: Bytes) -> io::Result<Pending> {
+    async fn begin(&mut self, frame: Bytes, arrived_after: Revision) -> io::Result<Pending> {
         if self.login.expects_bare_message() {
             let response = self.login.bare_message(&frame).await.map_err(invalid)?;
             return Ok(ready(Ok(vec![response])).boxed());
@@ -161,7 +169,7 @@ impl Connection {
             self.port.counters.begin(header.api.name()).named(RequestId::None, self.peer.address);
         running.entry.set_user(self.login.access());
         running.entry.whole.received_bytes = received_bytes;
-        let call = self.call(header).await?;
+        let call = self.call(header, arrived_after).await?;
         accounting::asked(&mut running.entry, &request);
         if let Request::Produce(request) = request {
             let (is_answered, appended) =
@@ -225,7 +233,7 @@ impl Connection {
         }))
     }
 
-    async fn call(&self, header: RequestHeader) -> io::Result<Call> {
+    async fn call(&self, header: RequestHeader, arrived_after: Revision) -> io::Result<Call> {
         self.login.admit(header.api).await.map_err(invalid)?;
         let (access, streams) = (self.login.access(), self.port.streams.clone());
         let service = streams.begin().await;
@@ -242,6 +250,7 @@ impl Connection {
             streams,
             access,
             header,
+            arrived_after,
             is_encrypted: self.peer.is_encrypted,
             refusal: Arc::default(),
         })

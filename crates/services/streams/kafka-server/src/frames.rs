@@ -31,6 +31,11 @@ impl Frames {
         Self { input: BufReader::with_capacity(BUFFER_BYTES, input), of_connection, of_node }
     }
 
+    /// Waits for the first byte of the next frame, or for the end. It can be cancelled without losing anything.
+    pub(crate) async fn until_readable(&mut self) -> io::Result<()> {
+        self.input.fill_buf().await.map(drop)
+    }
+
     /// The next frame without its length; `None` at the end.
     ///
     /// # Errors

@@ -14,6 +14,7 @@
 mod accounting;
 mod admin;
 mod append_queue;
+mod arrival;
 mod audit;
 mod blocking;
 mod call;

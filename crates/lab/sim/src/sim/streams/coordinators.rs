@@ -16,7 +16,7 @@ use synod_kafka_rules::groups::{
     self, Coordinator, Effect, Identity, Offset, Request, Ticket, took_effect,
 };
 use synod_kafka_wire::ErrorCode;
-use synod_mvcc::{Command, Reader};
+use synod_mvcc::{Command, Reader, Revision};
 
 /// The coordinator's clock runs so many times as fast as its store's, so that sessions end within a run.
 const CLOCK_RATE: u64 = 4;
@@ -71,6 +71,11 @@ impl Sim {
             self.streams.terms.remove(&place);
         }
         self.streams.terms.get_mut(&place)
+    }
+
+    /// The claim of a store that believes to coordinate.
+    pub(super) fn claim_of(&mut self, place: StoreIndex) -> Option<Revision> {
+        Some(self.term(place)?.coordinator.as_ref()?.claimed_at())
     }
 
     fn end_term(&mut self, place: StoreIndex) -> Checked {

@@ -13,9 +13,10 @@ use std::collections::VecDeque;
 use synod_consensus::GroupId;
 use synod_group::Outcome;
 use synod_kafka_rules::groups::{Committed, Offset, took_effect};
-use synod_kafka_rules::transactions::{Holder, Request, Step, TransactionalId, decide};
+use synod_kafka_rules::transactions::{Fence, Holder, Request, Step, TransactionalId, decide};
+use synod_kafka_wire::ErrorCode;
 use synod_kafka_wire::records::{BatchBuilder, Codec, Record, Sequence};
-use synod_mvcc::{Append, Command, PartitionCommand, ReadError, Reader, TxnOperation};
+use synod_mvcc::{Append, Command, PartitionCommand, ReadError, Reader, Revision, TxnOperation};
 use synod_partitions::Batch;
 
 /// The longest time between two steps, how long a producer waits for a response, and the longest stall, in microseconds.
@@ -46,7 +47,10 @@ enum Action {
 
 #[derive(Debug, Default)]
 pub(super) struct Transactional {
-    name: String,
+    pub name: String,
+    /// How many steps it has completed, and the claim of the coordinator at the last one.
+    pub steps: u64,
+    pub last_claim: Revision,
     holder: Holder,
     sequences: [i32; 2],
     /// That of its transaction.
@@ -132,26 +136,34 @@ impl Sim {
             Event::Streams(StreamEvent::Transactional(number, turn + 1)),
         );
         let Some((place, state)) = self.any_replica() else { return Ok(()) };
-        self.serve_transactional((place, &state), number, false)
+        let Some(claim) = self.claim_of(place) else {
+            self.next_step(number, STEP_EVERY);
+            return Ok(());
+        };
+        self.serve_transactional((place, &state), claim, number, false)
     }
 
     /// Serves a producer's next step as a node does: a result without a command needs a confirmed state.
     fn serve_transactional(
         &mut self,
         (place, state): (StoreIndex, &Reader),
+        claim: Revision,
         number: usize,
         is_confirmed: bool,
     ) -> Checked {
-        let step = self.decide_step(state, number).map_err(|it| self.broken(it.to_string()))?;
+        let fence = Fence { claim, arrived_after: state.revision() };
+        let step = self.decide_step(state, fence, number);
+        let step = step.map_err(|error| self.broken(error.to_string()))?;
         let turn = self.streams.transactional[number].turn;
-        let waiter = |holder| Waiter::Transactional { producer: number, turn, holder };
+        let waiter = |holder| Waiter::Transactional { producer: number, turn, holder, claim };
         match step {
             Step::Propose(command, holder) => {
                 self.propose_later(waiter(Some(holder)), place, command)
             }
             Step::Wait => self.next_step(number, STEP_EVERY),
             Step::Done(_) if !is_confirmed => return self.linearize_for(waiter(None), place),
-            Step::Done(Ok(holder)) => self.advance(number, holder),
+            Step::Done(Ok(holder)) => self.advance(number, holder, claim),
+            Step::Done(Err(ErrorCode::NOT_COORDINATOR)) => self.next_step(number, STEP_EVERY),
             Step::Done(Err(_)) => {
                 self.counters.streams.fenced += 1;
                 self.streams.transactional[number].plan = [Action::Init].into();
@@ -161,12 +173,22 @@ impl Sim {
         Ok(())
     }
 
-    fn decide_step(&mut self, state: &Reader, number: usize) -> Result<Step, ReadError> {
+    fn decide_step(
+        &mut self,
+        state: &Reader,
+        fence: Fence,
+        number: usize,
+    ) -> Result<Step, ReadError> {
         let (unused_producer, now_ms) = (self.streams.number() as i64, self.now_ms());
         let Transactional { ref name, holder, sequences, label, ref plan, .. } =
             self.streams.transactional[number];
-        let ask = |request| decide(state, name, &request, now_ms);
-        match plan[0].clone() {
+        let name = &name.clone();
+        let action = plan[0].clone();
+        let mut ask = |request| {
+            self.maybe_delay(number, &request, fence);
+            decide(state, name, &request, fence, now_ms)
+        };
+        match action {
             Action::Init => ask(Request::Init {
                 timeout_ms: TRANSACTION_TIMEOUT_MS,
                 current: None,
@@ -202,8 +224,8 @@ impl Sim {
                 )
             }
             Action::End { commits, has_offset } => {
-                let (mut step, commit) =
-                    (ask(Request::End(holder, commits))?, ask(Request::End(holder, true))?);
+                let mut step = ask(Request::End(holder, commits))?;
+                let commit = decide(state, name, &Request::End(holder, true), fence, now_ms)?;
                 if let (
                     Step::Propose(Command::Txn(txn), _),
                     Step::Propose(Command::Txn(commit), _),
@@ -226,7 +248,7 @@ impl Sim {
 
     pub(super) fn transactional_receives(
         &mut self,
-        place: StoreIndex,
+        (place, claim): (StoreIndex, Revision),
         (number, turn): (usize, u64),
         holder: Option<Holder>,
         response: &Response,
@@ -239,18 +261,20 @@ impl Sim {
             (Response::Applied { applied, .. }, Some(holder), _)
                 if took_effect(applied) || offset_in(applied).is_some() =>
             {
-                self.advance(number, holder);
+                self.advance(number, holder, claim);
             }
             (Response::Ended(Outcome::ReadReady), None, Some(state)) => {
-                return self.serve_transactional((place, &state), number, true);
+                return self.serve_transactional((place, &state), claim, number, true);
             }
             _ => self.next_step(number, STEP_EVERY),
         }
         Ok(())
     }
 
-    fn advance(&mut self, number: usize, holder: Holder) {
+    fn advance(&mut self, number: usize, holder: Holder, claim: Revision) {
         let producer = &mut self.streams.transactional[number];
+        producer.steps += 1;
+        producer.last_claim = claim;
         match producer.plan.pop_front() {
             Some(Action::Init) => (producer.holder, producer.sequences) = (holder, [0; 2]),
             Some(Action::Write(index, messages)) => {

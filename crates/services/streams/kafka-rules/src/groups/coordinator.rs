@@ -12,7 +12,7 @@ use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 use synod_kafka_wire::ErrorCode;
-use synod_mvcc::{Applied, Command, KeyRange, Range, Reader, Revision, Txn};
+use synod_mvcc::{Applied, Command, KeyRange, Range, ReadError, Reader, Revision, Txn};
 
 /// What the host does for the coordinator.
 #[derive(Clone, PartialEq, Debug)]
@@ -101,6 +101,20 @@ impl Coordinator {
             }
         }
         Ok(coordinator)
+    }
+
+    /// The revision of the newest claim in `state`; 0 if there is none.
+    ///
+    /// # Errors
+    /// The state cannot be read.
+    pub fn newest_claim(state: &Reader) -> Result<Revision, ReadError> {
+        Ok(keys::get(state, keys::CLAIM)?.map_or(Revision(0), |claim| claim.mod_revision))
+    }
+
+    /// The revision of its claim.
+    #[must_use]
+    pub fn claimed_at(&self) -> Revision {
+        self.claim
     }
 
     /// Takes what the host has to do.

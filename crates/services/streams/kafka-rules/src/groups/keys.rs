@@ -8,7 +8,7 @@ use synod_codec::DecodeError;
 use synod_mvcc::{Applied, Delete, KeyRange, ReadError, Reply, TxnOperation};
 
 /// The revision of this key identifies the coordinator.
-pub(super) const CLAIM: Bytes = Bytes::from_static(b"c/");
+pub(crate) const CLAIM: Bytes = Bytes::from_static(b"c/");
 pub(super) const RETENTION: Bytes = Bytes::from_static(b"s/offsets.retention.minutes");
 pub(super) const EMPTY_SINCE: &[u8] = b"e/";
 pub(super) const HEADERS: &[u8] = b"g/";

@@ -1,9 +1,9 @@
 //! The decisions on transactions. One key space stands for the service group and a data group.
 
 use super::{FIRST, GROUPS, Space};
-use crate::groups::{self, Committed, Offset};
+use crate::groups::{self, Committed, Coordinator, Offset};
 use crate::transactions::{
-    self, Ending, Holder, Request, Step, TransactionalId, decide, pending_offsets,
+    self, Ending, Fence, Holder, Request, Step, TransactionalId, decide, pending_offsets,
 };
 use synod_kafka_wire::ErrorCode;
 use synod_mvcc::{Append, Command, KeyRange, PartitionCommand, Put, Range};
@@ -12,7 +12,11 @@ use synod_partitions::{BatchRecipe, Sequence};
 impl Space {
     /// A request that has to wait gets the code of one that has waited for too long.
     fn ask(&mut self, request: Request) -> Result<Holder, ErrorCode> {
-        match decide(&self.0.reader(), "x", &request, 5).unwrap() {
+        self.ask_within(Fence::default(), &request)
+    }
+
+    fn ask_within(&mut self, fence: Fence, request: &Request) -> Result<Holder, ErrorCode> {
+        match decide(&self.0.reader(), "x", request, fence, 5).unwrap() {
             Step::Propose(command, holder) => Ok(holder).inspect(|_| assert!(self.apply(&command))),
             Step::Wait => Err(ErrorCode::CONCURRENT_TRANSACTIONS),
             Step::Done(result) => result,
@@ -22,6 +26,13 @@ impl Space {
     fn init(&mut self, current: Option<Holder>) -> Result<Holder, ErrorCode> {
         let unused_producer = self.0.reader().revision().0;
         self.ask(Request::Init { timeout_ms: 100, current, unused_producer })
+    }
+
+    /// Begins a coordinator, and returns the fence of a request that reaches it now.
+    fn claim(&mut self) -> Fence {
+        assert!(self.apply(&Coordinator::claim()));
+        let claim = self.0.reader().revision();
+        Fence { claim, arrived_after: claim }
     }
 
     fn id(&self) -> TransactionalId {
@@ -135,7 +146,7 @@ fn a_backup_holds_commits_back_and_its_restore_finishes_or_aborts_each_transacti
         let holder = space.init(None).unwrap();
         space.begin(holder, 0);
         let Ok(Step::Propose(commit, _)) =
-            decide(&space.0.reader(), "x", &Request::End(holder, true), 5)
+            decide(&space.0.reader(), "x", &Request::End(holder, true), Fence::default(), 5)
         else {
             panic!()
         };
@@ -201,4 +212,53 @@ fn records_keep_their_format() {
     space.ask(Request::End(holder, false)).unwrap();
     let sample = open + &stored(&space);
     assert!(sample == include_str!("transactions.golden"), "\n{sample}");
+}
+
+#[test]
+fn a_late_request_does_not_touch_the_next_transaction() {
+    let mut space = Space::new();
+    let holder = space.init(None).unwrap();
+    space.begin(holder, 0);
+    let paused = space.claim();
+    let abort = Request::End(holder, false);
+    let add = Request::AddGroup(holder, "g".into());
+
+    let next = space.claim();
+    space.ask_within(next, &abort).unwrap();
+    space.write_markers();
+    space.ask_within(next, &add).unwrap();
+    let record = space.id();
+
+    let init = Request::Init { timeout_ms: 100, current: None, unused_producer: 99 };
+    let late = [abort, Request::AddGroup(holder, "other".into()), init];
+    for request in &late {
+        assert_eq!(space.ask_within(paused, request), Err(ErrorCode::NOT_COORDINATOR));
+    }
+    let coordinates_again = Fence { arrived_after: paused.arrived_after, ..space.claim() };
+    for request in &late {
+        assert_eq!(space.ask_within(coordinates_again, request), Err(ErrorCode::NOT_COORDINATOR));
+    }
+    assert_eq!(space.id(), record);
+}
+
+#[test]
+fn the_command_of_a_deposed_coordinator_has_no_effect() {
+    let mut space = Space::new();
+    let holder = space.init(None).unwrap();
+    space.begin(holder, 0);
+    let fence = space.claim();
+    let step = decide(&space.0.reader(), "x", &Request::End(holder, false), fence, 5).unwrap();
+    let Step::Propose(command, _) = step else { panic!("{step:?}") };
+    space.claim();
+    assert!(!space.apply(&command));
+}
+
+#[test]
+fn a_request_that_has_waited_for_the_claim_is_served_if_its_record_is_unchanged() {
+    let mut space = Space::new();
+    let holder = space.init(None).unwrap();
+    space.begin(holder, 0);
+    let arrived_after = space.0.reader().revision();
+    let fence = Fence { arrived_after, ..space.claim() };
+    assert_eq!(space.ask_within(fence, &Request::End(holder, true)), Ok(holder));
 }

@@ -1,6 +1,7 @@
 //! Decides the requests of transactional producers.
 
 use super::endings::Ending;
+use super::fence::Fence;
 use super::record::{Holder, Open, PAUSES, State, TransactionalId};
 use crate::groups::{self, Offset, Permit, is_valid_name};
 use crate::limits::{PENDING_OFFSETS_BYTES_MAX, TRANSACTION_TIMEOUT_MS_MAX};
@@ -61,12 +62,32 @@ pub fn decide(
     state: &Reader,
     name: &str,
     request: &Request,
+    fence: Fence,
     now_ms: i64,
 ) -> Result<Step, ReadError> {
     if name.is_empty() || !is_valid_name(name) {
         return Ok(Step::Done(Err(ErrorCode::INVALID_REQUEST)));
     }
     let known = TransactionalId::read(state, name)?;
+    let changed = known.as_ref().map_or(Revision(0), |id| id.revision);
+    if !fence.holds(state, changed)? {
+        return Ok(Step::Done(Err(ErrorCode::NOT_COORDINATOR)));
+    }
+    let mut step = decide_from(known, state, name, request, now_ms)?;
+    if let Step::Propose(command, _) = &mut step {
+        let Command::Txn(txn) = command else { unreachable!("a record is replaced by a Txn") };
+        txn.compares.push(fence.compare());
+    }
+    Ok(step)
+}
+
+fn decide_from(
+    known: Option<TransactionalId>,
+    state: &Reader,
+    name: &str,
+    request: &Request,
+    now_ms: i64,
+) -> Result<Step, ReadError> {
     let holder = match request {
         Request::Init { timeout_ms, .. }
             if !(1..=TRANSACTION_TIMEOUT_MS_MAX).contains(timeout_ms) =>

@@ -11,15 +11,17 @@ use synod_kafka_rules::groups::{
 };
 use synod_kafka_wire::ErrorCode;
 use synod_mvcc::{Applied, Command, Revision};
-use tokio::sync::{Mutex, mpsc, oneshot};
+use tokio::sync::{Mutex, Notify, mpsc, oneshot, watch};
 use tokio::task::{JoinSet, yield_now};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 use tracing::{debug, warn};
 
 /// The requests that wait for the coordinator's task; connections with further ones wait for room.
 const QUEUE_MAX: usize = 1024;
 /// How often a node without requests looks whether it coordinates.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
+/// How long a request waits for the claim of a node that has just become the coordinator. The claim is one write.
+const CLAIM_WAIT: Duration = Duration::from_secs(3);
 /// The most time that counts for sessions between two steps. A process that was paused has missed heartbeats, too.
 const STEP_MAX: Duration = Duration::from_secs(2);
 /// The delay before a refused write is proposed again, and between two terms.
@@ -42,16 +44,47 @@ pub(crate) struct Mailbox {
     sender: mpsc::Sender<Asked>,
     /// [`coordinate`] holds the lock for good.
     receiver: Mutex<mpsc::Receiver<Asked>>,
+    /// The revision of this node's claim, during its term.
+    claim: watch::Sender<Option<Revision>>,
+    /// Has the node look at once whether it coordinates, and whether its claim is the newest.
+    claim_wanted: Notify,
 }
 
 impl Default for Mailbox {
     fn default() -> Self {
         let (sender, receiver) = mpsc::channel(QUEUE_MAX);
-        Self { sender, receiver: Mutex::new(receiver) }
+        Self {
+            sender,
+            receiver: Mutex::new(receiver),
+            claim: watch::Sender::new(None),
+            claim_wanted: Notify::new(),
+        }
+    }
+}
+
+impl Streams {
+    /// The revision of this node's claim as the coordinator. It waits for a claim that is due.
+    pub(crate) async fn claim(&self) -> Result<Revision, ErrorCode> {
+        if !self.coordinates() {
+            return Err(ErrorCode::NOT_COORDINATOR);
+        }
+        let newest = self.service().and_then(|node| newest_claim(&node).ok());
+        let is_current = |claim: &Option<Revision>| claim.is_some() && *claim >= newest;
+        let mut claims = self.0.groups.claims();
+        if !is_current(&claims.borrow()) {
+            self.0.groups.claim_wanted.notify_one();
+        }
+        let claimed = async { claims.wait_for(is_current).await.ok().and_then(|claim| *claim) };
+        timeout(CLAIM_WAIT, claimed).await.ok().flatten().ok_or(ErrorCode::NOT_COORDINATOR)
     }
 }
 
 impl Mailbox {
+    /// Changes when a term of this node begins or ends.
+    pub(crate) fn claims(&self) -> watch::Receiver<Option<Revision>> {
+        self.claim.subscribe()
+    }
+
     /// A request that is dropped was sent to the wrong node, or has outlived its coordinator.
     pub(super) async fn ask(&self, group: &str, request: Request) -> Response {
         let (response, responded) = oneshot::channel();
@@ -102,10 +135,12 @@ pub(crate) async fn coordinate(streams: &Streams) {
     loop {
         let first = tokio::select! {
             Some(asked) = inbox.recv() => Some(asked),
+            () = streams.0.groups.claim_wanted.notified() => None,
             () = sleep(LOOK_INTERVAL) => None,
         };
         let Some(node) = streams.service().filter(|_| streams.coordinates()) else { continue };
         let Err(reason) = term(streams, &node, first, &mut inbox).await;
+        streams.0.groups.claim.send_if_modified(|claim| claim.take().is_some());
         debug!(%reason, "no longer coordinating consumer groups");
         while inbox.try_recv().is_ok() {}
         sleep(RETRY_DELAY).await;
@@ -132,10 +167,30 @@ async fn term(
         elapsed: Duration::ZERO,
         last_step: Instant::now(),
     };
+    streams.0.groups.claim.send_replace(Some(claimed.revision));
     first.map(|asked| term.handle(asked)).transpose()?;
     tokio::select! {
         ended = term.run(streams, inbox) => ended,
+        ended = until_overtaken(streams, node, claimed.revision) => ended,
         never = sweep_periodically(streams, node, claimed.revision) => match never {},
+    }
+}
+
+fn newest_claim(node: &Access) -> Result<Revision, Ended> {
+    Ok(Coordinator::newest_claim(&node.reader_now()?).map_err(Unreadable::from)?)
+}
+
+/// Ends the term if a request finds a later claim. That of a former coordinator can land late.
+async fn until_overtaken(
+    streams: &Streams,
+    node: &Access,
+    claim: Revision,
+) -> Result<Infallible, Ended> {
+    loop {
+        streams.0.groups.claim_wanted.notified().await;
+        if newest_claim(node)? != claim {
+            return Err(Ended::Deposed);
+        }
     }
 }
 

@@ -1,4 +1,4 @@
-//! The calls of transactional producers. Any node serves them, since each command compares what it was decided from.
+//! The calls of transactional producers. Only the coordinator serves them, and each command compares its claim.
 
 use super::{code_of, require};
 use crate::Call;
@@ -10,7 +10,7 @@ use synod_access::{Failure, FirstState};
 use synod_auth::{GroupUse, Need, TopicUse};
 use synod_kafka_rules::groups::{Identity, Request as GroupRequest, Response as GroupResponse};
 use synod_kafka_rules::topics::is_internal;
-use synod_kafka_rules::transactions::{Holder, Request, Step, TransactionalId, decide};
+use synod_kafka_rules::transactions::{Fence, Holder, Request, Step, TransactionalId, decide};
 use synod_kafka_wire::ErrorCode;
 use synod_kafka_wire::add_offsets_to_txn::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
 use synod_kafka_wire::add_partitions_to_txn::{
@@ -66,16 +66,20 @@ async fn run(
     }
     needs.push(Need::transactional_id(name, GroupUse::Use));
     let access = call.access.about(format!("transactional_id={name:.249}"));
+    let fence = Fence { claim: call.streams.claim().await?, arrived_after: call.arrived_after };
     let deadline = Instant::now() + TRANSACTION_WAIT;
     loop {
-        wait(call, deadline, |state| Ok(decide(state, name, request, 0)? != Step::Wait)).await?;
+        let can_go_on = |state: &Reader| Ok(decide(state, name, request, fence, 0)? != Step::Wait);
+        wait(call, deadline, can_go_on).await?;
         let now_ms = call.streams.clock().stamp_ms().await.cast_signed();
         let decide = |state: &Reader| {
-            Ok::<_, Failure>(match decide(state, name, request, now_ms).map_err(unreadable)? {
-                Step::Propose(command, holder) => Propose(command, Some(Ok(holder))),
-                Step::Wait => Done(None),
-                Step::Done(result) => Done(Some(result)),
-            })
+            Ok::<_, Failure>(
+                match decide(state, name, request, fence, now_ms).map_err(unreadable)? {
+                    Step::Propose(command, holder) => Propose(command, Some(Ok(holder))),
+                    Step::Wait => Done(None),
+                    Step::Done(result) => Done(Some(result)),
+                },
+            )
         };
         if let Some(result) =
             access.update(&needs, FirstState::Local, decide).await.map_err(|it| code_of(&it))?
