@@ -52,6 +52,13 @@ impl Access {
         Self { context: Context::new(group), ..self.clone() }
     }
 
+    /// The same caller, whose commands are refused unless this node leads the group in `term`. Without a term, any leader takes
+    /// them.
+    #[must_use]
+    pub fn bound_to(&self, term: Option<u64>) -> Self {
+        Self { context: self.context.bound_to(term), ..self.clone() }
+    }
+
     fn backend(&self) -> &dyn Backend {
         &*self.access_control.0.backend
     }

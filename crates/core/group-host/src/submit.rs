@@ -32,13 +32,14 @@ impl HostHandle {
                 if is_bulk(group, command, &payload) && self.pacer().paces(group) =>
             {
                 let host = self.clone();
+                let context = context.clone();
                 self.explained(async move {
                     let _turn = host.pacer().turn(group, payload.len()).await;
-                    host.submit(group, payload, permit, deadline, timeline)?.await
+                    host.submit(&context, payload, permit, deadline, timeline)?.await
                 })
             }
             admitted => self.answer(admitted.and_then(|(payload, permit)| {
-                self.submit(group, payload, permit, deadline, timeline)
+                self.submit(context, payload, permit, deadline, timeline)
             })),
         }
     }
@@ -71,7 +72,7 @@ impl HostHandle {
 
     fn submit(
         &self,
-        group: GroupId,
+        context: &Context,
         payload: Bytes,
         permit: OwnedSemaphorePermit,
         deadline: Instant,
@@ -79,7 +80,9 @@ impl HostHandle {
     ) -> Result<Pending<Applied>, Failure> {
         let (sender, receiver) = oneshot::channel();
         let request = self.add_request(Waiter::Propose(sender, permit), timeline)?;
-        self.shared.inbox.propose(group, Proposal { request, payload, deadline });
+        let only_in_round = context.only_in_term();
+        let proposal = Proposal { request, payload, deadline, only_in_round };
+        self.shared.inbox.propose(context.group(), proposal);
         Ok(Pending { host: self.clone(), kind: Kind::Write, request, receiver })
     }
 

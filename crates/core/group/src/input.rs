@@ -170,6 +170,16 @@ pub struct Proposal {
     pub payload: Bytes,
     /// When the client stops waiting. The outcome is then *unknown*, unless it is known by then.
     pub deadline: Instant,
+    /// If set, it is refused unless this store leads in this round. So it never lands behind the entries of a later leader.
+    pub only_in_round: Option<u64>,
+}
+
+impl Proposal {
+    /// A proposal that any leader may take.
+    #[must_use]
+    pub fn new(request: RequestId, payload: Bytes, deadline: Instant) -> Self {
+        Self { request, payload, deadline, only_in_round: None }
+    }
 }
 
 impl Input {

@@ -5,6 +5,7 @@
 //! - Every proposal gets exactly one outcome. It is returned with its committed entry; or it is
 //!   refused, if no leader took it or another entry was committed at its index; otherwise it is
 //!   unknown.
+//! - No leader gets a proposal after its deadline, or outside of the round that it names.
 //! - A proposal goes to a second leader only if the first reported that it did not take it.
 
 use crate::limits::{HELD_BYTES_MAX, LARGE_PAYLOAD_BYTES_MAX, PROPOSALS_MAX};
@@ -23,6 +24,8 @@ pub(crate) struct Proposals {
     deadlines: BTreeSet<(Instant, u64)>,
     /// Payloads of proposals that no leader has yet.
     waiting: BTreeMap<u64, Bytes>,
+    /// The rounds that some of the waiting proposals name.
+    waiting_rounds: BTreeMap<u64, u64>,
     /// Total payload size of `waiting` and `forwarded`.
     held_bytes: usize,
     /// Payloads of proposals forwarded to another leader, kept in case it reports that it did not
@@ -52,6 +55,7 @@ impl Proposals {
             pending: BTreeMap::new(),
             deadlines: BTreeSet::new(),
             waiting: BTreeMap::new(),
+            waiting_rounds: BTreeMap::new(),
             held_bytes: 0,
             forwarded: BTreeMap::new(),
             appended: BTreeMap::new(),
@@ -80,7 +84,10 @@ impl Proposals {
         }
         self.last_sequence += 1;
         let sequence = self.last_sequence;
-        let Proposal { request, payload, deadline } = proposal;
+        let Proposal { request, payload, deadline, only_in_round } = proposal;
+        if let Some(round) = only_in_round {
+            self.waiting_rounds.insert(sequence, round);
+        }
         self.pending.insert(sequence, Pending { request, deadline, given_to: None, index: None });
         self.deadlines.insert((deadline, sequence));
         self.wait(sequence, payload);
@@ -116,8 +123,18 @@ impl Proposals {
         !self.waiting.is_empty()
     }
 
+    /// Refuses the waiting proposals that name another round than the one in which this store leads.
+    pub(crate) fn refuse_other_rounds(&mut self, leads_in: Option<u64>, outcomes: &mut Outcomes) {
+        let is_other = |_: &u64, round: &mut u64| Some(*round) != leads_in;
+        let others: Vec<_> = self.waiting_rounds.extract_if(.., is_other).collect();
+        for (sequence, _) in others {
+            self.refuse(sequence, RefusedReason::LeaderChanged, outcomes);
+        }
+    }
+
     /// Takes all waiting proposals, in order.
     pub(crate) fn take_waiting(&mut self) -> Vec<(u64, Bytes)> {
+        self.waiting_rounds.clear();
         let taken: Vec<(u64, Bytes)> = std::mem::take(&mut self.waiting).into_iter().collect();
         self.held_bytes -= taken.iter().map(|(_, payload)| payload.len()).sum::<usize>();
         taken
@@ -194,6 +211,7 @@ impl Proposals {
     fn forget(&mut self, sequence: u64) -> Option<Pending> {
         let pending = self.pending.remove(&sequence)?;
         self.deadlines.remove(&(pending.deadline, sequence));
+        self.waiting_rounds.remove(&sequence);
         let held = self.waiting.remove(&sequence).or_else(|| self.forwarded.remove(&sequence));
         self.held_bytes -= held.map_or(0, |payload| payload.len());
         if let Some(index) = pending.index
@@ -309,7 +327,7 @@ mod tests {
     /// Forwards a proposal of the maximum size to the leader. Returns the outcome if it is refused.
     fn forward(proposals: &mut Proposals) -> Option<Outcome> {
         let payload = Bytes::from(vec![0; LARGE_PAYLOAD_BYTES_MAX]);
-        let proposal = Proposal { request: RequestId(1), payload, deadline: Instant::NEVER };
+        let proposal = Proposal::new(RequestId(1), payload, Instant::NEVER);
         let mut outcomes = Outcomes::new();
         proposals.accept(proposal, &mut outcomes);
         let taken = proposals.take_waiting();

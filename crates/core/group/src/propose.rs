@@ -27,6 +27,13 @@ impl<C: Consensus> Group<C> {
         if !self.proposals.has_waiting() {
             return;
         }
+        // A process that wakes from a pause may get here before its next tick.
+        self.proposals.expire(self.now, &mut self.effects.outcomes);
+        let leads_in = self.is_leader().then(|| self.replica.soft_state().ballot.round);
+        self.proposals.refuse_other_rounds(leads_in, &mut self.effects.outcomes);
+        if !self.proposals.has_waiting() {
+            return;
+        }
         if self.is_leader() {
             // During a leadership transfer no store can take them, so they wait.
             if !self.is_transferring() {

@@ -116,9 +116,13 @@ fn put_input(out: &mut Writer, input: &Input) {
             out.u8(2).u64(from.0).bytes(&encode_message(message));
         }
         Input::Propose(proposals) => {
-            out.u8(3).varint(proposals.len() as u64);
+            let has_rounds = proposals.iter().any(|proposal| proposal.only_in_round.is_some());
+            out.u8(if has_rounds { 23 } else { 3 }).varint(proposals.len() as u64);
             for it in proposals {
                 out.varint(it.request.0).varint(it.deadline.0).bytes(&it.payload);
+                if has_rounds {
+                    out.bool(it.only_in_round.is_some()).varint(it.only_in_round.unwrap_or(0));
+                }
             }
         }
         Input::Read { request, deadline } => _ = out.u8(4).varint(request.0).varint(deadline.0),
@@ -208,6 +212,12 @@ fn get_change(input: &mut Reader) -> Result<Change, DecodeError> {
     })
 }
 
+fn get_proposal(input: &mut Reader) -> Result<Proposal, DecodeError> {
+    let request = RequestId(input.varint()?);
+    let deadline = Instant(input.varint()?);
+    Ok(Proposal::new(request, input.bytes()?, deadline))
+}
+
 fn get_input(input: &mut Reader) -> Result<Input, DecodeError> {
     Ok(match input.u8()? {
         1 => Input::Tick,
@@ -215,9 +225,12 @@ fn get_input(input: &mut Reader) -> Result<Input, DecodeError> {
             let from = StoreId(input.u64()?);
             Input::Receive { from, message: decode_message(input.bytes()?)? }
         }
-        3 => Input::Propose(get_list(input, "proposals", |input| {
-            let (request, deadline) = (RequestId(input.varint()?), Instant(input.varint()?));
-            Ok(Proposal { request, deadline, payload: input.bytes()? })
+        3 => Input::Propose(get_list(input, "proposals", get_proposal)?),
+        23 => Input::Propose(get_list(input, "proposals", |input| {
+            let proposal = get_proposal(input)?;
+            let has_round = input.bool()?;
+            let round = input.varint()?;
+            Ok(Proposal { only_in_round: has_round.then_some(round), ..proposal })
         })?),
         4 => {
             Input::Read { request: RequestId(input.varint()?), deadline: Instant(input.varint()?) }

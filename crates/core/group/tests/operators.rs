@@ -135,7 +135,7 @@ impl World {
 
     fn propose(&mut self, place: usize, request: u64, payload: &'static str) {
         let payload = Bytes::from_static(payload.as_bytes());
-        let proposal = Proposal { request: RequestId(request), payload, deadline: self.soon() };
+        let proposal = Proposal::new(RequestId(request), payload, self.soon());
         self.handle(place, Input::Propose(vec![proposal]));
     }
 
@@ -310,4 +310,40 @@ fn a_read_by_lease_needs_no_message() {
             world.replays();
         }
     }
+}
+
+#[test]
+fn a_proposal_for_one_round_is_never_passed_to_the_next_leader() {
+    for protocol in BOTH {
+        let mut world = World::new(protocol, None);
+        let old = world.leader();
+        let round = world.members[old].group().status().soft_state.ballot.round;
+        let propose = |world: &mut World, request, payload: &'static str| {
+            let proposal = Proposal::new(RequestId(request), payload.into(), world.soon());
+            let proposal = Proposal { only_in_round: Some(round), ..proposal };
+            world.handle(old, Input::Propose(vec![proposal]));
+        };
+        propose(&mut world, 1, "in time");
+        world.transfer(old, 2, (old + 1) % 3);
+        propose(&mut world, 3, "during the transfer");
+        world.pass(Duration::from_secs(1), |_, _, _| true);
+        propose(&mut world, 4, "late");
+        world.pass(Duration::from_secs(1), |_, _, _| true);
+
+        let refused = Some(Outcome::Refused(RefusedReason::LeaderChanged));
+        assert_eq!([world.outcome(3), world.outcome(4)], [refused, refused]);
+        assert_eq!(world.committed[old], ["in time"]);
+        world.replays();
+    }
+}
+
+#[test]
+fn a_proposal_is_not_passed_on_after_its_deadline() {
+    let mut world = World::new(Protocol::Raft, None);
+    let follower = (world.leader() + 1) % 3;
+    let overdue = Proposal::new(RequestId(1), "overdue".into(), world.now);
+    world.handle(follower, Input::Propose(vec![overdue]));
+    world.pass(Duration::from_secs(1), |_, _, _| true);
+    assert!(matches!(world.outcome(1), Some(Outcome::Refused(_))));
+    assert!(world.committed[follower].is_empty());
 }

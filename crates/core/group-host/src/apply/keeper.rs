@@ -118,7 +118,7 @@ impl SharedKeeper {
         state.own_request = threads.requests.add(Waiter::Keeper, Timeline::begin());
         if let Some(request) = state.own_request {
             let (payload, deadline) = (command.encode(), now.after(REQUEST_TIMEOUT_DEFAULT));
-            threads.inbox.propose(self.group, Proposal { request, payload, deadline });
+            threads.inbox.propose(self.group, Proposal::new(request, payload, deadline));
         }
     }
 }

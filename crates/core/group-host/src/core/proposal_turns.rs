@@ -48,11 +48,8 @@ mod tests {
     const TURN_BYTES: usize = 1 << 20;
 
     fn proposals(group: u64, numbers: impl IntoIterator<Item = u64>, bytes: usize) -> Proposals {
-        let proposal = |number| Proposal {
-            request: RequestId(number),
-            payload: vec![7; bytes].into(),
-            deadline: Instant::NEVER,
-        };
+        let proposal =
+            |number| Proposal::new(RequestId(number), vec![7; bytes].into(), Instant::NEVER);
         BTreeMap::from([(GroupId(group), numbers.into_iter().map(proposal).collect())])
     }
 

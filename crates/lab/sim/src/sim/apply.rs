@@ -157,7 +157,7 @@ impl Sim {
         self.input(
             place,
             GroupId::META,
-            Input::Propose(vec![Proposal { request, payload, deadline }]),
+            Input::Propose(vec![Proposal::new(request, payload, deadline)]),
         )
     }
 

@@ -92,7 +92,7 @@ impl Sim {
         let input = match client_request {
             ClientRequest::Command { command, .. } => {
                 let payload = command.encode_checked(self.rights.newest(group));
-                let proposal = Proposal { request, payload, deadline };
+                let proposal = Proposal::new(request, payload, deadline);
                 return self.submit_proposal(place, group, proposal, operation);
             }
             ClientRequest::Read(_) if self.reads_by_lease(place, group) => {

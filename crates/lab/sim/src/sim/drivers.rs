@@ -323,7 +323,7 @@ impl Sim {
         self.waiting.insert((place, request), Waiting::Driver { driver, tag, operation });
         match payload {
             Some(payload) => {
-                self.propose(place, group, Proposal { request, payload, deadline }, operation)
+                self.propose(place, group, Proposal::new(request, payload, deadline), operation)
             }
             None => self.input(place, group, Input::Read { request, deadline }),
         }

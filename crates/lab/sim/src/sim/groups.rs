@@ -142,7 +142,7 @@ impl Sim {
         let request = self.number();
         let deadline = self.stores[place].now(self.now).after(REQUEST_TIMEOUT);
         self.waiting.insert((place, request), Waiting::Nobody);
-        let proposal = Proposal { request, payload: command.encode(), deadline };
+        let proposal = Proposal::new(request, command.encode(), deadline);
         self.input(place, GroupId::META, Input::Propose(vec![proposal]))
     }
 

@@ -29,7 +29,7 @@ impl Sim {
         let payload = command.encode();
         self.waiting.insert((place, request), Waiting::Keeper { group });
         let member = self.member(place, group).expect("it has just spoken");
-        member.handle(now, Input::Propose(vec![Proposal { request, payload, deadline }]));
+        member.handle(now, Input::Propose(vec![Proposal::new(request, payload, deadline)]));
         Ok(())
     }
 

@@ -192,7 +192,7 @@ impl Sim {
         let input = match client_request {
             ClientRequest::Command { command, .. } => {
                 let payload = command.encode();
-                let proposal = Proposal { request, payload, deadline };
+                let proposal = Proposal::new(request, payload, deadline);
                 return self.propose(place, GROUP, proposal, operation);
             }
             ClientRequest::Renew(lease) => {

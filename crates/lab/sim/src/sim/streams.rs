@@ -254,7 +254,7 @@ impl Sim {
         let invoked = ClientRequest::Command { command, origin: None };
         let operation = self.history.invoke(CLIENT, group, invoked, self.now);
         self.waiting.insert((place, request), Waiting::Streams(waiter, Some(operation)));
-        self.propose(place, group, Proposal { request, payload, deadline }, operation)
+        self.propose(place, group, Proposal::new(request, payload, deadline), operation)
     }
 
     /// Proposes a command to the default group soon, or during the fault phase after a stall.

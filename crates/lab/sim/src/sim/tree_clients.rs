@@ -136,7 +136,7 @@ impl Sim {
         let deadline = self.stores[place].now(self.now).after(REQUEST_TIMEOUT);
         self.waiting.insert((place, request), Waiting::Nobody);
         let payload = Command::FoundTree { time_ms: 1 }.encode();
-        let proposal = Proposal { request, payload, deadline };
+        let proposal = Proposal::new(request, payload, deadline);
         self.input(place, GROUP, Input::Propose(vec![proposal]))
     }
 
@@ -197,13 +197,12 @@ impl Sim {
                     let request = self.number();
                     self.waiting.insert((place, request), waiting);
                     let deadline = now.after(REQUEST_TIMEOUT);
-                    let mut proposals =
-                        vec![Proposal { request, payload: payload.clone(), deadline }];
+                    let mut proposals = vec![Proposal::new(request, payload.clone(), deadline)];
                     // As if the outcome of an earlier copy were unknown.
                     if by == By::Client && self.tree_clients[client].random.one_in(8) {
                         let request = self.number();
                         self.waiting.insert((place, request), Waiting::Nobody);
-                        proposals.push(Proposal { request, payload, deadline });
+                        proposals.push(Proposal::new(request, payload, deadline));
                     }
                     return self.input(place, GROUP, Input::Propose(proposals));
                 }

@@ -85,7 +85,7 @@ fn key_of(user: usize) -> Bytes {
 impl Sim {
     fn proposal(&mut self, place: StoreIndex, payload: Bytes, waiting: Waiting) -> Input {
         let (request, deadline) = self.expect_response(place, waiting);
-        Input::Propose(vec![Proposal { request, payload, deadline }])
+        Input::Propose(vec![Proposal::new(request, payload, deadline)])
     }
 
     fn confirmation(&mut self, place: StoreIndex, waiting: Waiting) -> Input {

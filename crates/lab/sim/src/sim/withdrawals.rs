@@ -68,7 +68,7 @@ impl Sim {
         let payload =
             Command::RequireRights { version: self.rights.newest(group).version }.encode();
         self.waiting.insert((place, request), Waiting::RightsRequired);
-        self.input(place, group, Input::Propose(vec![Proposal { request, payload, deadline }]))
+        self.input(place, group, Input::Propose(vec![Proposal::new(request, payload, deadline)]))
     }
 
     fn begin_change_of_rights(&mut self) -> GroupId {

@@ -32,6 +32,9 @@ pub(crate) struct Queued {
     pub(crate) batch: Batch,
     /// The number of its transaction.
     pub(crate) transaction: Option<u64>,
+    /// The term in which a batch without a sequence has arrived. Behind the entries of a later leader, it could follow its own
+    /// retry and newer messages of its key.
+    pub(crate) only_in_term: Option<u64>,
     /// Whether an earlier batch for this partition was refused before it was queued.
     pub(crate) follows_failure: bool,
     /// Whether it is appended even if the partition does not know its producer. It then has an entry of its own.
@@ -98,6 +101,7 @@ async fn append_all(mut queue: mpsc::UnboundedReceiver<Item>) {
         {
             bytes += size(&item);
             let fits = bytes <= APPEND_BYTES_MAX && !item.0.resumes && !items[0].0.resumes;
+            let fits = fits && item.0.only_in_term == items[0].0.only_in_term;
             if fits { items.push(item) } else { held_back = Some(item) }
         }
         let first = &mut items[0].0;
@@ -137,7 +141,8 @@ async fn append(items: &[Item]) -> Result<Vec<AppendOutcome>, Failure> {
     let kind = if first.resumes { PartitionCommand::Resume } else { PartitionCommand::Append };
     let transactions = items.iter().filter_map(|(queued, _)| queued.transaction).collect();
     let command = kind(Append { time_ms, batches, transactions }).into();
-    let access = first.access.about(format!("topic={}", first.topic.name));
+    let access =
+        first.access.about(format!("topic={}", first.topic.name)).bound_to(first.only_in_term);
     match access.propose_needing(&needs, &command).await?.result {
         Ok(Reply::Partitions(PartitionReply::Appended(outcomes))) => Ok(outcomes),
         Ok(_) => Err(Failure::Fatal("an append had an unexpected reply".into())),

@@ -87,4 +87,12 @@ impl Call {
         let (id, group) = topic.existing_partition(index.into())?;
         if self.streams.serves(group) { Ok((id, group)) } else { Err(not_leader()) }
     }
+
+    /// The term to which a change of a group's partitions is bound; `None` if this node stands in for the leader.
+    pub(crate) fn term(&self, group: GroupId) -> Result<Option<u64>, Error> {
+        match self.streams.term_as_leader(group) {
+            None if !self.streams.needs_substitute(group) => Err(not_leader()),
+            term => Ok(term),
+        }
+    }
 }

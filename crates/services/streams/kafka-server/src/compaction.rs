@@ -96,9 +96,10 @@ impl Streams {
         (group, node): (GroupId, &Access),
         id: PartitionId,
     ) -> Result<Result<(), Error>, Failure> {
-        // Nothing is removed by old settings.
+        // Nothing is removed by old settings, so they are confirmed after the time is read.
+        let now_ms = self.clock().confirmed_ms();
         self.running_service()?.linearize().await?;
-        let Some((policy, now_ms)) = self.policy_of(id).zip(self.clock().confirmed_ms()) else {
+        let Some((policy, now_ms)) = self.policy_of(id).zip(now_ms) else {
             return Ok(Ok(()));
         };
         let keys_max =

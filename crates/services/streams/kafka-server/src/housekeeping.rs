@@ -104,10 +104,12 @@ impl Streams {
     async fn clean(&self, group: GroupId, sweeps_producers: bool) -> Result<(), Failure> {
         let node = self.0.meta.in_group(group);
         let state = node.reader_now()?;
-        if !self.due(&state).await?.is_empty() {
+        // First the time, then the settings: after a pause in between, less is due.
+        let now_ms = self.clock().confirmed_ms().map(u64::cast_signed);
+        if !self.due(&state, now_ms).await?.is_empty() {
             // Nothing is deleted by old settings, or because this node does not know a new topic yet.
             self.running_service()?.linearize().await?;
-            for command in self.due(&state).await? {
+            for command in self.due(&state, now_ms).await? {
                 node.propose(&command.into()).await?;
             }
         }
@@ -124,9 +126,12 @@ impl Streams {
         Ok(())
     }
 
-    async fn due(&self, state: &Reader) -> Result<Vec<PartitionCommand>, Failure> {
+    async fn due(
+        &self,
+        state: &Reader,
+        now_ms: Option<i64>,
+    ) -> Result<Vec<PartitionCommand>, Failure> {
         let (state, topics) = (state.clone(), self.topics()?);
-        let now_ms = self.clock().confirmed_ms().map(u64::cast_signed);
         self.on_disk(move || retention::due(&state, &topics, now_ms)).await.map_err(unreadable)
     }
 

@@ -88,6 +88,7 @@ async fn queue(
 ) -> Begun {
     topic.iter().try_for_each(|topic| topic.check_producible())?;
     let (partition, group) = call.partition(topic, data.index)?;
+    let term = call.term(group)?;
     let topic = topic.clone()?;
     call.streams.require_existing(partition, group).await?;
     call.streams.finish_commits(&[(partition, group)]).await;
@@ -109,8 +110,18 @@ async fn queue(
     let resumes = resumes && !queues.refused.has_earlier(partition, &batch);
     let (access, follows_failure) = (call.access.in_group(group), queues.refused.take(partition));
     let streams = call.streams.clone();
-    let queued =
-        Queued { streams, access, topic, partition, batch, transaction, follows_failure, resumes };
+    let only_in_term = term.filter(|_| batch.sequence().is_none());
+    let queued = Queued {
+        streams,
+        access,
+        topic,
+        partition,
+        batch,
+        transaction,
+        only_in_term,
+        follows_failure,
+        resumes,
+    };
     Ok((queues.push(group, queued), append_time_ms))
 }
 

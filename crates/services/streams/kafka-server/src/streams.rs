@@ -205,6 +205,12 @@ impl Streams {
         self.leader(group) == Some(self.0.store)
     }
 
+    /// The term in which this node leads a group. A request that is bound to it has no effect once another node has led.
+    pub(crate) fn term_as_leader(&self, group: GroupId) -> Option<u64> {
+        let leadership = self.0.meta.in_group(group).leadership();
+        (leadership.leader == Some(self.0.store.0)).then_some(leadership.term)
+    }
+
     /// Whether a group has a leader to which clients cannot connect. Any other replica then serves them.
     pub(crate) fn needs_substitute(&self, group: GroupId) -> bool {
         self.leader(group).is_some_and(|leader| self.brokers().is_ok_and(|it| !it.listens(leader)))

@@ -148,15 +148,20 @@ pub(crate) fn advance(
     Ok(())
 }
 
-/// The commands that delete offsets, unless the group has changed since `record` was read.
+/// The commands that delete offsets, unless the group has changed since `record` was read, or the coordinator since `claim`.
 #[must_use]
-pub fn delete_offsets(group: &str, record: &Record, partitions: &[(TopicId, u32)]) -> Vec<Command> {
+pub fn delete_offsets(
+    group: &str,
+    claim: Revision,
+    record: &Record,
+    partitions: &[(TopicId, u32)],
+) -> Vec<Command> {
     let prefix = keys::offsets(group);
     let deletes = partitions.iter().map(|(topic, partition)| {
         let key = key(&prefix, *topic, *partition);
         (key.len(), keys::delete(KeyRange::single(key)))
     });
-    commands(&[keys::written_at(keys::header(group), record.revision)], deletes.collect())
+    commands(&Permit { claim, header: record.revision }.compares(group), deletes.collect())
 }
 
 /// Divides operations, each with its size, among commands.

@@ -459,10 +459,13 @@ fn a_commit_from_outside_creates_a_group_that_can_be_deleted() {
     assert!(host.commit(&permit, &[&[offset_of(TOPIC, 0, 1)], &many[..]].concat()));
     assert_eq!(offsets(&host.state(), GROUP), Ok(many));
     assert_eq!(offsets(&host.state(), ""), Ok(Vec::new()));
-    for command in delete_offsets(GROUP, &host.record(), &[(TOPIC, 3)]) {
-        apply(&mut host.log, &command);
+    let claim = host.coordinator.claimed_at();
+    for (claim, is_deleted) in [(Revision(claim.0 - 1), false), (claim, true)] {
+        for command in delete_offsets(GROUP, claim, &host.record(), &[(TOPIC, 3)]) {
+            apply(&mut host.log, &command);
+        }
+        assert_eq!(offset(&host.state(), GROUP, TOPIC, 3).unwrap().is_none(), is_deleted);
     }
-    assert_eq!(offset(&host.state(), GROUP, TOPIC, 3), Ok(None));
     let id = host.join_now(join("", &["range"])).member_id;
     assert_eq!(host.code(Request::Delete), 68);
     host.send(Request::Leave(vec![member(&id)]));

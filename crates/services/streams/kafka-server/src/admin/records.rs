@@ -61,6 +61,8 @@ async fn trim(
     }
     let (access, failed) =
         (call.access.in_group(group).about(format!("topic={name}")), |it| of_partition(&it));
+    // Under a later leader, the end may be behind messages that were written after the client's retry.
+    let access = access.bound_to(call.term(group)?);
     access.linearize().await.map_err(failed)?;
     call.streams.finish_commits(&[(id, group)]).await;
     let end = access.as_node().reader_now().map_err(failed)?.partition(id)?.end;

@@ -151,6 +151,11 @@ async fn delete_offsets(
 ) -> Result<Vec<OffsetDeleteResponseTopic>, ErrorCode> {
     let group = &request.group_id;
     let record = read(call, &current_state(call).await, group, GroupUse::Use).await?;
+    let claim = call.streams.claim().await?;
+    if call.arrived_after < claim {
+        // Its retry may have succeeded at an earlier coordinator, and offsets may have been committed since.
+        return Err(ErrorCode::NOT_COORDINATOR);
+    }
     let record = record.ok_or(ErrorCode::GROUP_ID_NOT_FOUND)?;
     let subscribed = record.subscribed_topics().ok_or(ErrorCode::NON_EMPTY_GROUP)?;
     let mut needs = vec![Need::consumer_group(group, GroupUse::Use)];
@@ -173,7 +178,7 @@ async fn delete_offsets(
         });
         topics.push(OffsetDeleteResponseTopic { partitions: partitions.collect(), name });
     }
-    if propose_all(call, &needs, &groups::delete_offsets(group, &record, &deleted)).await? {
+    if propose_all(call, &needs, &groups::delete_offsets(group, claim, &record, &deleted)).await? {
         Ok(topics)
     } else {
         // The group has changed meanwhile; clients retry on this code.
