@@ -41,6 +41,7 @@ type Decided = (Draft, u64, Vec<Result<Vec<Written>>>);
 
 fn decide(cluster: &dyn Cluster, group: GroupId, batch: &[Arc<Transaction>]) -> Result<Decided> {
     let state = cluster.state(group)?;
+    let now_ms = cluster.now_ms();
     let (mut draft, mut rights, mut results) = (Draft::on(group, &state), u64::MAX, Vec::new());
     for transaction in batch {
         results.push(if transaction.rights < state.required_rights() {
@@ -49,7 +50,7 @@ fn decide(cluster: &dyn Cluster, group: GroupId, batch: &[Arc<Transaction>]) -> 
             Err(Error::Deferred)
         } else {
             rights = rights.min(transaction.rights);
-            transaction.apply(std::slice::from_mut(&mut draft), |_| 0)
+            transaction.apply(std::slice::from_mut(&mut draft), |_| 0, now_ms)
         });
     }
     Ok((draft, rights, results))

@@ -212,7 +212,7 @@ impl Draft {
                 part.writes.push((key.clone(), IntentWrite::Guard));
             }
             part.preconditions.push(match found {
-                None if self.is_strict && key[0] == ITEM => Compare {
+                None if self.is_strict && matches!(key[0], ITEM | TOKEN) => Compare {
                     operator: CompareOperator::Less,
                     ..equal(key, CompareTarget::LastChange(self.revision.next()))
                 },

@@ -178,8 +178,12 @@ impl Session<'_> {
             .map(|(revision, _): Values| Revision(revision))
     }
 
-    /// Checks writes, and finds their groups.
-    pub fn plan(self, writes: &[ItemWrite], token: Option<&str>) -> Result<(Located, Transaction)> {
+    /// Checks writes, and finds their groups. A token comes with the time at which its call began.
+    pub fn plan(
+        self,
+        writes: &[ItemWrite],
+        token: Option<(&str, u64)>,
+    ) -> Result<(Located, Transaction)> {
         let (mut located, mut transaction) = (
             Located::default(),
             Transaction { writes: Vec::new(), token: None, rights: self.check.version },
@@ -192,8 +196,8 @@ impl Session<'_> {
             located.keys.push((group, write.key.clone()));
             transaction.writes.push(write);
         }
-        if let Some((name, (group, first))) = token.zip(located.keys.first()) {
-            let (key, token) = Token::new(name, writes, first, self.cluster.now_ms());
+        if let Some(((name, began_ms), (group, first))) = token.zip(located.keys.first()) {
+            let (key, token) = Token::new(name, writes, first, began_ms);
             located.keys.push((*group, key.clone()));
             transaction.token = Some((key, token));
         }
@@ -207,6 +211,7 @@ impl Session<'_> {
 
     /// Makes all writes or none. A transaction with a token commits once, and its retries have an empty result.
     pub async fn write(self, writes: &[ItemWrite], token: Option<&str>) -> Result<Vec<Written>> {
+        let token = token.map(|name| (name, self.cluster.now_ms()));
         let is_in_doubt = &AtomicBool::new(false);
         let attempt = || async move {
             let result = self.try_write(writes, token).await;
@@ -223,7 +228,11 @@ impl Session<'_> {
         }
     }
 
-    async fn try_write(self, writes: &[ItemWrite], token: Option<&str>) -> Result<Vec<Written>> {
+    async fn try_write(
+        self,
+        writes: &[ItemWrite],
+        token: Option<(&str, u64)>,
+    ) -> Result<Vec<Written>> {
         let (located, transaction) = self.plan(writes, token)?;
         located.check_distinct()?;
         let Some(&(first, _)) = located.keys.first() else { return Ok(Vec::new()) };
@@ -254,7 +263,7 @@ impl Session<'_> {
     ) -> Result<Vec<Written>> {
         let mut drafts = located.fetch(self, Request::Peek).await?;
         let places = located.draft_of(&drafts);
-        match transaction.apply(&mut drafts, |at| places[at]) {
+        match transaction.apply(&mut drafts, |at| places[at], self.cluster.now_ms()) {
             Ok(written) if !written.is_empty() => {
                 self.commit(self.parts_of(drafts)).await.map(|()| written)
             }
@@ -262,7 +271,7 @@ impl Session<'_> {
             Err(Error::Cancelled(_)) => {
                 let mut drafts = located.drafts_of(self, &located.snapshots(self).await?).await?;
                 transaction
-                    .apply(&mut drafts, |at| places[at])
+                    .apply(&mut drafts, |at| places[at], self.cluster.now_ms())
                     .and_then(|it| if it.is_empty() { Ok(it) } else { Err(Error::Conflict) })
             }
             result => result,
@@ -291,10 +300,11 @@ impl Session<'_> {
             ensure!(is_distinct, "The commit writes an item twice: write it once");
             let mut drafts = located.fetch(self, Request::Get).await?;
             let places = located.draft_of(&drafts);
-            let reasons = match transaction.apply(&mut drafts, |at| places[at]) {
-                Err(Error::Cancelled(reasons)) => reasons,
-                result => result.map(|_| Vec::new())?,
-            };
+            let reasons =
+                match transaction.apply(&mut drafts, |at| places[at], self.cluster.now_ms()) {
+                    Err(Error::Cancelled(reasons)) => reasons,
+                    result => result.map(|_| Vec::new())?,
+                };
             match reasons.into_iter().enumerate().find_map(|(at, reason)| Some((at, reason?))) {
                 Some((_, Reason::Invalid(text))) => Err(Error::Invalid(text)),
                 Some((at, _)) => {

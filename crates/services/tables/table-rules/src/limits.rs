@@ -29,6 +29,10 @@ pub const TRANSACTION_BYTES_MAX: usize = 4 << 20;
 /// How long a transaction's token is remembered at least, as in DynamoDB.
 pub const TOKEN_LIFETIME_MS: u64 = 600_000;
 
+/// A transaction with a token is not evaluated later than this after its call began: the record of its retry may be gone. The
+/// rest of [`TOKEN_LIFETIME_MS`] allows for differences between clocks.
+pub const TOKEN_AGE_MS_MAX: u64 = TOKEN_LIFETIME_MS / 2;
+
 /// An item whose expiry is further in the past is kept, as in DynamoDB: its number is probably no time.
 pub const EXPIRED_SECONDS_MAX: u64 = 5 * 365 * 86_400;
 

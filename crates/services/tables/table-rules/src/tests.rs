@@ -1,4 +1,6 @@
-use crate::{Attribute, Hashes, IndexKind, KeySchema, Shard, Table, layout};
+use crate::limits::TOKEN_AGE_MS_MAX;
+use crate::write::Token;
+use crate::{Attribute, Error, Hashes, IndexKind, KeySchema, Shard, Table, Transaction, layout};
 use synod_consensus::GroupId;
 use synod_items::codec::Field;
 use synod_items::{Item, Scalar};
@@ -64,4 +66,14 @@ fn an_id_may_end_with_any_byte() {
         assert!(keys.contains(&layout::key(layout::OWNERSHIP, id)));
         assert!(!keys.contains(&layout::key(layout::OWNERSHIP, id.wrapping_add(1))));
     }
+}
+
+#[test]
+fn a_transaction_is_not_evaluated_once_the_token_of_its_retry_may_be_gone() {
+    let item: Item = serde_json::from_str(r#"{"id": {"S": "42"}}"#).unwrap();
+    let began_ms = 1_000;
+    let token = Token::new("order-42", &[], &table().place(&item).unwrap(), began_ms);
+    let late = Transaction { writes: Vec::new(), token: Some(token), rights: 0 };
+    let result = late.apply(&mut [], |_| 0, began_ms + TOKEN_AGE_MS_MAX + 1);
+    assert_eq!(result, Err(Error::Unknown));
 }

@@ -2,7 +2,7 @@
 
 use crate::draft::Draft;
 use crate::layout::{self, OWNERSHIP, TOKEN};
-use crate::limits::{TOKEN_LIFETIME_MS, TRANSACTION_BYTES_MAX};
+use crate::limits::{TOKEN_AGE_MS_MAX, TOKEN_LIFETIME_MS, TRANSACTION_BYTES_MAX};
 use crate::{Error, Reason, Result, Session, Table, TableFault};
 use bytes::Bytes;
 use synod_items::codec::Field;
@@ -219,13 +219,17 @@ impl Transaction {
 
     /// Adds all writes to the drafts, or none. `draft_of` says which draft the write at a position belongs to.
     ///
-    /// The result is empty if the token shows that it has committed before.
+    /// The result is empty if the token shows that it has committed before. `now_ms` must be read after the drafts' states.
     pub(crate) fn apply(
         &self,
         drafts: &mut [Draft],
         draft_of: impl Fn(usize) -> usize,
+        now_ms: u64,
     ) -> Result<Vec<Written>> {
         if let Some((key, token)) = &self.token {
+            if now_ms > token.time_ms + TOKEN_AGE_MS_MAX {
+                return Err(Error::Unknown);
+            }
             drafts.iter_mut().for_each(|it| it.is_strict = true);
             if token.repeats(drafts[draft_of(0)].record(key)?)? {
                 return Ok(Vec::new());
