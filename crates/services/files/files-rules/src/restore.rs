@@ -7,7 +7,7 @@ use crate::codec::encode_bucket;
 use crate::multipart::stored_crc64;
 use crate::{
     Blob, Bucket, Content, Decision, Document, Documents, Entry, Error, Name, Now, Object, PieceId,
-    Refusal, Saved, Settings, State, Version, Versioning, keys,
+    Refusal, Settings, State, Version, Versioning, keys,
 };
 use bytes::Bytes;
 use synod_mvcc::Revision;
@@ -42,13 +42,13 @@ impl State {
         Ok(Decision::Propose(Entry::putting(self, keys::restore(backup), position.clone()), ()))
     }
 
-    /// Whether a saved record was written or deleted after a revision, as far as the history goes back.
+    /// Whether the [key](crate::Saved::key) of a record was written or deleted after a revision, as far as the history goes back.
     ///
     /// # Errors
     /// The state cannot be read.
-    pub fn has_changed(&self, saved: &Saved, since: Revision) -> Result<bool, Error> {
+    pub fn has_changed(&self, key: &Bytes, since: Revision) -> Result<bool, Error> {
         let since = since.max(self.0.compact_revision());
-        Ok(self.0.first_change_after(&saved.key(), since)?.is_some())
+        Ok(self.0.first_change_after(key, since)?.is_some())
     }
 
     /// Creates a bucket as it was. One that exists only gets what it lacks of the CORS rules, versioning and object lock, which

@@ -95,6 +95,7 @@ impl From<Failure> for Error {
 }
 
 pub(crate) const CONTENDED: Error = Error::Unavailable("other clients keep changing this object");
+pub(crate) const STALLED: Error = Error::Unavailable("this node has stalled during the request");
 pub(crate) const STOPPING: Error = Error::Unavailable("this node is stopping");
 pub(crate) const STARTING: Error = Error::Unavailable("this node is not ready for files yet");
 

@@ -7,6 +7,10 @@ use std::time::Duration;
 /// How long a request waits for a leader, for members or for memory. It outlasts a few elections, and clients retry after it.
 pub const WAIT_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// The longest time from the start of one step of a recursive deletion until the next one has its state. A gateway that has
+/// slept for longer gives up: its client, which waits a minute, may have retried elsewhere and filled the directory again.
+pub const REMOVAL_GAP_MAX: Duration = Duration::from_secs(30);
+
 /// How long deleted objects stay readable by default, for downloads that have begun.
 pub const KEEP_DELETED_DEFAULT: Duration = Duration::from_secs(3600);
 

@@ -15,8 +15,10 @@ use bytes::{Bytes, BytesMut};
 use synod_access::{Access, Failure};
 use synod_catalog::{is_restore_pending, set_restore_pending};
 use synod_files_rules::{
-    Action, Content, Digests, Name, Object, Piece, PieceId, Progress, Refusal, Saved, State,
+    Action, Content, Decision, Digests, Name, Object, Piece, PieceId, Progress, Refusal, Saved,
+    State,
 };
+use synod_mvcc::Revision;
 use tokio::sync::mpsc::Receiver;
 use tokio::task::JoinSet;
 
@@ -58,6 +60,8 @@ pub struct Restore {
 struct Target {
     files: Files,
     access: Access,
+    /// The revision at which the restore first began, if that is recorded.
+    begun: Option<Revision>,
 }
 
 /// The bytes of one object.
@@ -86,7 +90,7 @@ impl Files {
             self.shared.cluster.require_version_4()?;
             self.master_key().await?;
         }
-        let target = Target { files: self.clone(), access: access.clone() };
+        let mut target = Target { files: self.clone(), access: access.clone(), begun: None };
         let mut tracked = None;
         if let Some(backup) = backup {
             self.ready()?;
@@ -100,6 +104,7 @@ impl Files {
                 .progress(backup)?
                 .map(|it| (backup, it));
         }
+        target.begun = tracked.as_ref().map(|(_, progress)| progress.begun);
         let position = tracked.as_ref().map(|(_, it)| it.position.clone()).unwrap_or_default();
         Ok(Restore {
             target,
@@ -170,12 +175,8 @@ impl Restore {
         saved: Saved,
         items: &mut Receiver<RestoreItem>,
     ) -> Result<u64, Error> {
-        let is_wanted = match &self.tracked {
-            Some((_, progress)) => {
-                !self.target.files.shared.cluster.state()?.has_changed(&saved, progress.begun)?
-            }
-            None => true,
-        };
+        let key = saved.key();
+        let is_wanted = self.target.is_wanted(&self.target.files.shared.cluster.state()?, &key)?;
         if saved.needs_version_4() {
             self.target.files.shared.cluster.require_version_4()?;
         }
@@ -184,12 +185,20 @@ impl Restore {
             Saved::Object(name, object) => (name, object),
             Saved::Bucket(bucket, documents) if is_wanted => {
                 let request = self.target.files.request(&self.target.access, &root)?;
-                request.write(|state, now| state.restore_bucket(&bucket, &documents, now)).await?;
+                let decide = |state: &State, now| match self.target.is_wanted(state, &key)? {
+                    true => state.restore_bucket(&bucket, &documents, now),
+                    false => Ok(Decision::Done(())),
+                };
+                request.write(decide).await?;
                 return Ok(0);
             }
             Saved::Definition(definition) if is_wanted => {
                 let request = self.target.files.request(&self.target.access, &root)?;
-                request.write(|state, _| state.restore_definition(&definition)).await?;
+                let decide = |state: &State, _| match self.target.is_wanted(state, &key)? {
+                    true => state.restore_definition(&definition),
+                    false => Ok(Decision::Done(())),
+                };
+                request.write(decide).await?;
                 return Ok(0);
             }
             Saved::Bucket(..) | Saved::Definition(_) => return Ok(0),
@@ -210,9 +219,9 @@ impl Restore {
         } else if size <= RESTORE_BUFFERED_BYTES_MAX {
             let (mut buffered, target) = (source.buffered().await?, self.target.clone());
             self.wait_for_puts(RESTORE_PUTS_MAX - 1).await?;
-            self.puts.spawn(async move { target.create(name, object, &mut buffered).await });
+            self.puts.spawn(async move { target.create(key, name, object, &mut buffered).await });
         } else {
-            let created = self.target.create(name, object, &mut source).await?;
+            let created = self.target.create(key, name, object, &mut source).await?;
             self.count(created);
         }
         while source.rest > 0 {
@@ -245,6 +254,15 @@ impl Restore {
 }
 
 impl Target {
+    /// Whether no client has written or deleted a record since the restore began. Each decision asks again, because a client
+    /// may do so while the object's bytes arrive.
+    fn is_wanted(&self, state: &State, key: &Bytes) -> Result<bool, synod_files_rules::Error> {
+        match self.begun {
+            Some(begun) => Ok(!state.has_changed(key, begun)?),
+            None => Ok(true),
+        }
+    }
+
     async fn record_position(&self, backup: u64, position: &Bytes) -> Result<(), Error> {
         self.files
             .request(&self.access, &[Action::ROOT.anywhere()])?
@@ -255,11 +273,12 @@ impl Target {
     /// Creates a version and returns its size; `None` if it exists, or if its bucket was deleted.
     async fn create(
         &self,
+        key: Bytes,
         name: Name,
         object: Object,
         source: &mut Source<'_>,
     ) -> Result<Option<u64>, Error> {
-        match self.write(&name, &object, source).await {
+        match self.write(&key, &name, &object, source).await {
             Err(Error::Refused(Refusal::NoSuchBucket)) => Ok(None),
             created => Ok(created?.then_some(object.size)),
         }
@@ -267,11 +286,12 @@ impl Target {
 
     async fn write(
         &self,
+        key: &Bytes,
         name: &Name,
         object: &Object,
         source: &mut Source<'_>,
     ) -> Result<bool, Error> {
-        let (Self { files, access }, root) = (self, [Action::ROOT.anywhere()]);
+        let (Self { files, access, .. }, root) = (self, [Action::ROOT.anywhere()]);
         let (request, now) = (files.request(access, &root)?, files.shared.cluster.now().await?);
         let has_place = |state: &State| {
             Ok(state.place_of(name, object.version, now)?.ok_or(Refusal::AlreadyExists)?)
@@ -304,9 +324,11 @@ impl Target {
             // It keeps the chunks until they are committed.
             written.push(piece);
         }
-        request
-            .write(|state, now| state.restore_version(name, object, (blob, &contents), now))
-            .await
+        let decide = |state: &State, now| match self.is_wanted(state, key)? {
+            true => state.restore_version(name, object, (blob, &contents), now),
+            false => Ok(Decision::Done(false)),
+        };
+        request.write(decide).await
     }
 }
 

@@ -3,8 +3,8 @@
 //! A right to `a/` covers the directory `a`, but not a file with that name. So a request needs the right to its path as a
 //! directory, and its entry the rights to all names that it changes.
 
-use crate::error::CONTENDED;
-use crate::limits::{SLOW_TIMEOUT, WAIT_TIMEOUT};
+use crate::error::{CONTENDED, STALLED};
+use crate::limits::{REMOVAL_GAP_MAX, SLOW_TIMEOUT, WAIT_TIMEOUT};
 use crate::rights::{allows, audited};
 use crate::shared::blocking;
 use crate::stores::{self, Request};
@@ -198,12 +198,14 @@ impl Files {
         let (rights, unlink) =
             ([self.widest(access, Action::DELETE_OBJECT, path)], self.unlink(access, path, ""));
         let mut has_begun = false;
+        let mut last_step_began = Instant::now();
         loop {
+            let began = Instant::now();
+            let deadline = (began + WAIT_TIMEOUT).min(last_step_began + REMOVAL_GAP_MAX);
+            last_step_began = began;
             let step = unlink.clone();
-            match self
-                .change(access, &rights, move |state, now| state.remove(&step, is_recursive, now))
-                .await?
-            {
+            let decide = move |state: &State, now| state.remove(&step, is_recursive, now);
+            match self.change_until(deadline, access, &rights, decide).await? {
                 Removal::Partial => has_begun = true,
                 Removal::Complete => return Ok(true),
                 Removal::Absent => {
@@ -249,9 +251,27 @@ impl Files {
         + Sync
         + 'static,
     ) -> Result<T, Error> {
-        let (decide, deadline) = (Arc::new(decide), Instant::now() + WAIT_TIMEOUT);
-        while Instant::now() <= deadline {
+        self.change_until(Instant::now() + WAIT_TIMEOUT, access, rights, decide).await
+    }
+
+    /// Like [`Files::change`], but never decides on a state that is newer than `deadline`.
+    async fn change_until<T: Send + 'static>(
+        &self,
+        deadline: Instant,
+        access: &Access,
+        rights: &[Right],
+        decide: impl Fn(&State, Now) -> Result<Decision<T>, synod_files_rules::Error>
+        + Send
+        + Sync
+        + 'static,
+    ) -> Result<T, Error> {
+        let decide = Arc::new(decide);
+        let mut too_late = STALLED;
+        loop {
             let state = self.request(access, rights)?.confirmed_state().await?;
+            if Instant::now() > deadline {
+                return Err(too_late);
+            }
             let (decide, now) = (Arc::clone(&decide), self.shared.cluster.now().await?);
             let decided = blocking(move || decide(&state, now)).await;
             let (mut entry, result) = match decided.map_err(|error| audited(access, error))? {
@@ -265,7 +285,7 @@ impl Files {
             if self.request(access, rights)?.propose_one(entry).await? {
                 return Ok(result);
             }
+            too_late = CONTENDED;
         }
-        Err(CONTENDED)
     }
 }

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
 mod common;
+mod late;
 mod objects;
 mod repair;
 mod tree;
