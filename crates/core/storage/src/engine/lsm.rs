@@ -35,6 +35,7 @@ mod relocation;
 mod rewrite;
 mod scrub;
 mod tables;
+mod verify;
 mod view;
 mod write_behind;
 
@@ -258,6 +259,8 @@ impl Shared {
         options: &LsmOptions,
         diagnosis: Arc<Diagnosis>,
     ) -> Result<Self, EngineError> {
+        verify::verify_files(directory)
+            .map_err(|(file, error)| diagnosis.of_verifying(error, &file))?;
         let created = create_directory(directory)
             .and_then(|()| blobs::options(directory, options.wants_blobs, options.blob_bytes_min));
         let blobs = created.map_err(|error| diagnosis.describe("creating", &error.into(), None))?;

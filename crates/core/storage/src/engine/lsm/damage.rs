@@ -69,6 +69,12 @@ impl Diagnosis {
         self.of_reading("checking", &error.into(), Some(file));
     }
 
+    /// Describes a file that has failed its check before the tree was opened.
+    pub(super) fn of_verifying(&self, error: io::Error, file: &Path) -> EngineError {
+        let error = error.into();
+        self.of_reading("opening", &error, may_be_damage(&error).then_some(file))
+    }
+
     /// Describes the failure to open the tree, which reads the metadata of every table.
     pub(super) fn of_opening(&self, error: &Error, options: &LsmOptions) -> EngineError {
         let files = std::fs::read_dir(self.directory.join(TABLES_FOLDER)).into_iter().flatten();
