@@ -178,8 +178,10 @@ def run(request: pytest.FixtureRequest, synod: str, consensus: str, directory: p
 
 
 @pytest.fixture
-def budget(scale: float) -> cargo.Budget:
+def budget(request: pytest.FixtureRequest, scale: float) -> cargo.Budget:
     """Runs tests that are written in Rust."""
+    # One of them may have failed before another one runs into the timeout.
+    request.node.add_marker(pytest.mark.never_repeated)
     with skipping():
         need("cargo")
     return cargo.Budget(scale)

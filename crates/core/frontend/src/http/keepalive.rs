@@ -70,7 +70,7 @@ mod tests {
         (server.unwrap(), client.unwrap())
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn who_does_not_answer_a_ping_is_gone() {
         let (mut server, client) = connected().await;
         let silent =
@@ -82,7 +82,7 @@ mod tests {
         drop(client);
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn who_answers_or_says_anything_is_there() {
         let (mut server, (_open, client)) = connected().await;
         tokio::spawn(client);

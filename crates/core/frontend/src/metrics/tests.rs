@@ -34,6 +34,7 @@ async fn wait_for_log() {
 }
 
 #[tokio::test]
+#[ignore = "slow set: it waits for real time"]
 async fn a_slow_call_has_its_id_its_client_and_its_stages() {
     let metrics = Metrics::default();
     let mut running = begin(&metrics, PUT);
@@ -96,6 +97,7 @@ fn the_default_key_space_covers_those_of_teams_and_a_team_only_its_own() {
 }
 
 #[tokio::test]
+#[ignore = "slow set: it waits for real time"]
 async fn the_transfer_of_large_bodies_is_no_latency() {
     let metrics = Metrics::default();
     let counters = metrics.add_protocol("s3");

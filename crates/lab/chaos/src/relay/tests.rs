@@ -71,6 +71,7 @@ async fn a_cut_holds_the_bytes_and_the_end_of_one_direction_of_one_pair_until_it
 }
 
 #[tokio::test]
+#[ignore = "slow set: it waits for real time"]
 async fn bytes_never_arrive_before_their_delay() {
     let (relay, listener) = relay().await;
     let (mut dialler, mut acceptor) = connect(&relay, &listener, 1).await;

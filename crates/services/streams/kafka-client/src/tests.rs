@@ -230,6 +230,7 @@ async fn a_refused_retry_leaves_the_outcome_unknown() {
 }
 
 #[tokio::test]
+#[ignore = "slow set: it waits for real time"]
 async fn retries_end_with_the_timeout() {
     let script = [Fault::Refuse(ErrorCode::NOT_LEADER_OR_FOLLOWER); 1000];
     let (client, _broker) = start(&script, Duration::from_millis(100)).await;
