@@ -19,7 +19,9 @@ use synod_cli::process::raise_open_files;
 use synod_cli::signals::StopRequests;
 use synod_client::{Client, Instance, Instances};
 use synod_proxy::limits::{CONNECTIONS_MAX, SCRAPES_MAX};
-use synod_proxy::{KeySource, Mode, Proxy as Running, ServerStatus, Settings, Target};
+use synod_proxy::{
+    Check, KeySource, Mode, PathAndQuery, Proxy as Running, ServerStatus, Settings, Target,
+};
 use synod_tls::{Identity, ServerFiles, ServerTls, TlsError};
 use tokio::time::{MissedTickBehavior, interval, sleep};
 use tracing::{info, warn};
@@ -88,6 +90,16 @@ pub struct Proxy {
     /// server
     #[arg(long, conflicts_with = "tcp")]
     hedge: bool,
+    /// Check each server every second with a GET of this path, without TLS. One that fails twice
+    /// gets no new requests. If it does not respond at all, its connections are closed
+    #[arg(long, value_name = "PATH", value_parser = check_path)]
+    check: Option<PathAndQuery>,
+    /// Port for --check, on each server's host [default: the server's port]
+    #[arg(long, value_name = "PORT", requires = "check")]
+    check_port: Option<u16>,
+    /// Time limit for each check
+    #[arg(long, default_value = "3s", value_parser = deadline, value_name = "DURATION", requires = "check")]
+    check_timeout: Duration,
     /// Number of threads [default: one per CPU]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..=1024))]
     threads: Option<u16>,
@@ -96,6 +108,11 @@ pub struct Proxy {
 fn deadline(text: &str) -> Result<Duration, String> {
     let deadline = parse_duration(text)?;
     if deadline.is_zero() { Err("it has to be longer than 0".into()) } else { Ok(deadline) }
+}
+
+fn check_path(text: &str) -> Result<PathAndQuery, String> {
+    let path = text.parse().ok().filter(|_| text.starts_with('/'));
+    path.ok_or_else(|| "it has to be the path of a URL, such as /readyz".into())
 }
 
 impl Proxy {
@@ -165,6 +182,11 @@ impl Proxy {
             key: self.key_from.clone(),
             deadline: self.deadline,
             hedges: self.hedge,
+            check: self.check.clone().map(|path| Check {
+                path,
+                port: self.check_port,
+                timeout: self.check_timeout,
+            }),
             connections_max: CONNECTIONS_MAX
                 .min(raise_open_files().saturating_sub(OTHER_FILES) / 2),
             ..Settings::default()

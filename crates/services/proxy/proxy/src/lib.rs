@@ -14,6 +14,7 @@
 
 mod address;
 mod answer;
+mod checks;
 mod client_stream;
 mod counters;
 mod header_timer;
@@ -34,6 +35,7 @@ mod upload;
 mod upstream;
 mod worker;
 
+pub use http::uri::PathAndQuery;
 pub use proxy::Proxy;
 pub use service::ServerStatus;
-pub use settings::{KeySource, Mode, Settings, Target};
+pub use settings::{Check, KeySource, Mode, Settings, Target};

@@ -94,3 +94,9 @@ pub const SCRAPES_MAX: usize = 16;
 
 /// How long such a connection may last: Prometheus' default timeout.
 pub const SCRAPE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The pause between two active checks of a server.
+pub const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How many checks in a row a server must fail. A single one may meet an election, or a lost packet.
+pub const CHECK_FAILURES_MIN: u32 = 2;

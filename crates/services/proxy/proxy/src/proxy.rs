@@ -4,7 +4,7 @@ use crate::limits::{ACCEPT_RETRY_DELAY, STOP_TIMEOUT};
 use crate::service::{ServerStatus, Service};
 use crate::sockets::set_up;
 use crate::worker::{Accepted, serve};
-use crate::{Mode, Settings, Target, metrics_port};
+use crate::{Mode, Settings, Target, checks, metrics_port};
 use std::io::{self, Write};
 use std::net::{SocketAddr, TcpListener as StdListener};
 use std::sync::Arc;
@@ -28,8 +28,8 @@ pub struct Proxy {
     stop: watch::Sender<bool>,
     /// Closed when a thread has ended.
     ended: mpsc::Receiver<()>,
-    /// The ports for metrics, which stay open while the proxy drains.
-    metrics: JoinSet<()>,
+    /// The ports for metrics and the checks of servers, which go on while the proxy drains.
+    background: JoinSet<()>,
 }
 
 impl std::fmt::Debug for Proxy {
@@ -75,7 +75,11 @@ impl Proxy {
         }
         let accepting = tokio::spawn(accept(listener, workers, Arc::clone(&service)));
         let accepting = accepting.abort_handle();
-        Ok(Self { service, address, accepting, stop, ended, metrics: JoinSet::new() })
+        let mut background = JoinSet::new();
+        if let Some(check) = service.settings.check.clone() {
+            background.spawn(checks::run(Arc::clone(&service), check));
+        }
+        Ok(Self { service, address, accepting, stop, ended, background })
     }
 
     /// Serves the page `/metrics` for Prometheus, without TLS, until the proxy is dropped. Returns its address.
@@ -88,7 +92,7 @@ impl Proxy {
     pub fn serve_metrics(&mut self, listener: StdListener) -> io::Result<SocketAddr> {
         listener.set_nonblocking(true)?;
         let (address, listener) = (listener.local_addr()?, TcpListener::from_std(listener)?);
-        self.metrics.spawn(metrics_port::serve(listener, Arc::clone(&self.service)));
+        self.background.spawn(metrics_port::serve(listener, Arc::clone(&self.service)));
         Ok(address)
     }
 

@@ -1,6 +1,7 @@
 //! The servers of a proxy, and what all its threads know of them.
 
 use crate::address::number;
+use crate::checks::Condition;
 use crate::counters::Counters;
 use crate::limits::{ATTEMPTS_MAX, SERVERS_TRIED_MAX, SUCCESS_AFTER};
 use crate::upload::Sent;
@@ -12,6 +13,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use synod_balance::{Admission, Balancer, Budget, Health, Patience, Server};
 use synod_tls::ServerTls;
+use tokio::sync::watch;
 use tracing::debug;
 
 /// If a request is given up after this part of the deadline, the server was late. Otherwise, the client did not wait.
@@ -56,9 +58,35 @@ struct Known {
     address: Arc<str>,
     answers: u64,
     failures: u64,
+    condition: Condition,
+    /// Whether its connections are to be ended.
+    is_abandoned: watch::Sender<bool>,
+}
+
+impl Known {
+    fn new(address: &str) -> Self {
+        Self {
+            address: address.into(),
+            answers: 0,
+            failures: 0,
+            condition: Condition::Ready,
+            is_abandoned: watch::Sender::new(false),
+        }
+    }
 }
 
 impl State {
+    /// If all servers fail their checks, the fault is probably in the check, and all are used.
+    fn heeds_checks(&self) -> bool {
+        self.servers.values().any(|known| known.condition == Condition::Ready)
+    }
+
+    /// The servers that get nothing new because of their checks.
+    fn unready(&self) -> Vec<u64> {
+        let unready = self.servers.iter().filter(|(_, known)| known.condition != Condition::Ready);
+        if self.heeds_checks() { unready.map(|(id, _)| *id).collect() } else { Vec::new() }
+    }
+
     fn count(&mut self, server: u64, succeeded: bool) {
         if let Some(known) = self.servers.get_mut(&server) {
             known.answers += 1;
@@ -106,22 +134,43 @@ impl Service {
         }
         let mut old = std::mem::take(&mut state.servers);
         for (Server { id, .. }, target) in servers.iter().zip(targets) {
-            let new = || Known { address: target.address.as_str().into(), answers: 0, failures: 0 };
-            let known = old.remove(id).unwrap_or_else(new);
+            let known = old.remove(id).unwrap_or_else(|| Known::new(&target.address));
             state.servers.insert(*id, known);
         }
+    }
+
+    pub(crate) fn addresses(&self) -> Vec<Arc<str>> {
+        self.state().servers.values().map(|known| Arc::clone(&known.address)).collect()
+    }
+
+    /// Records the result of a server's checks. Returns whether it is new.
+    pub(crate) fn set_condition(&self, address: &str, condition: Condition) -> bool {
+        let mut state = self.state();
+        let Some(known) = state.servers.get_mut(&number(address.as_bytes())) else { return false };
+        if std::mem::replace(&mut known.condition, condition) == condition {
+            return false;
+        }
+        let heeds_checks = state.heeds_checks();
+        for known in state.servers.values() {
+            let is_abandoned = heeds_checks && known.condition == Condition::Silent;
+            known
+                .is_abandoned
+                .send_if_modified(|it| std::mem::replace(it, is_abandoned) != is_abandoned);
+        }
+        true
     }
 
     pub(crate) fn status(&self) -> Vec<ServerStatus> {
         let now = self.begun.elapsed();
         let state = self.state();
+        let unready = state.unready();
         let status = |health: Health| {
             let known = &state.servers[&health.server];
             ServerStatus {
                 address: known.address.to_string(),
                 pending: health.pending,
                 latency: health.latency,
-                is_left_out: health.is_left_out,
+                is_left_out: health.is_left_out || unready.contains(&health.server),
                 answers: known.answers,
                 failures: known.failures,
             }
@@ -164,12 +213,19 @@ impl Service {
         if tried.len() >= state.servers.len().clamp(ATTEMPTS_MAX, SERVERS_TRIED_MAX) {
             return None;
         }
-        let server = state.balancer.choose(now, key, tried)?;
+        let server = if self.settings.check.is_some() {
+            let avoided = [state.unready(), tried.clone()].concat();
+            state.balancer.choose(now, key, &avoided)?
+        } else {
+            state.balancer.choose(now, key, tried)?
+        };
         tried.push(server);
-        let address = Arc::clone(&state.servers[&server].address);
+        let known = &state.servers[&server];
+        let address = Arc::clone(&known.address);
+        let is_abandoned = self.settings.check.as_ref().map(|_| known.is_abandoned.subscribe());
         let service = Arc::clone(self);
         let (begun, sent) = (Instant::now(), sent.cloned());
-        Some(Attempt { service, server, address, begun, sent, stage: Stage::Waiting })
+        Some(Attempt { service, server, address, begun, sent, is_abandoned, stage: Stage::Waiting })
     }
 
     /// Whether a request may be sent once more.
@@ -205,6 +261,8 @@ pub(crate) struct Attempt {
     pub(crate) address: Arc<str>,
     begun: Instant,
     sent: Option<Sent>,
+    /// `None` without active checks.
+    is_abandoned: Option<watch::Receiver<bool>>,
     stage: Stage,
 }
 
@@ -221,6 +279,19 @@ enum Stage {
 }
 
 impl Attempt {
+    /// Ends once the checks show that the server does not respond.
+    pub(crate) fn until_abandoned(&self) -> impl Future<Output = ()> + use<> {
+        let is_abandoned = self.is_abandoned.clone();
+        async move {
+            if let Some(mut is_abandoned) = is_abandoned
+                && is_abandoned.wait_for(|it| *it).await.is_ok()
+            {
+                return;
+            }
+            std::future::pending().await
+        }
+    }
+
     /// How long the server has had the whole request.
     fn waited(&self) -> Duration {
         let since_choice = self.begun.elapsed();

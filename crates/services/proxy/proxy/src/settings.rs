@@ -1,6 +1,7 @@
 //! What a proxy does.
 
 use http::HeaderName;
+use http::uri::PathAndQuery;
 use std::str::FromStr;
 use std::time::Duration;
 use synod_balance::Policy;
@@ -43,6 +44,17 @@ impl FromStr for KeySource {
     }
 }
 
+/// An active check: a `GET` without TLS, which a server passes with a status from 200 to 399.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Check {
+    /// What to get.
+    pub path: PathAndQuery,
+    /// Where, if not at the port that serves clients.
+    pub port: Option<u16>,
+    /// How long the response may take.
+    pub timeout: Duration,
+}
+
 /// The settings of a proxy.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Settings {
@@ -64,6 +76,8 @@ pub struct Settings {
     pub hedges: bool,
     /// How many clients may be connected, and how many requests may be in progress. Each takes a file of the process.
     pub connections_max: usize,
+    /// Without one, only the outcomes of clients' requests tell how a server does.
+    pub check: Option<Check>,
 }
 
 impl Default for Settings {
@@ -78,6 +92,7 @@ impl Default for Settings {
             continue_timeout: crate::limits::CONTINUE_TIMEOUT,
             hedges: false,
             connections_max: crate::limits::CONNECTIONS_MAX,
+            check: None,
         }
     }
 }

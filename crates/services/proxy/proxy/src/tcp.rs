@@ -24,8 +24,13 @@ pub(crate) async fn pass(service: Arc<Service>, client: IpAddr, stream: TcpStrea
             Ok(server) => {
                 attempt.responded();
                 service.counters.count(Outcome::Success, begun.elapsed());
-                // Either side may end the connection in any way.
-                let _ = relay(stream, server, attempt).await;
+                let abandoned = attempt.until_abandoned();
+                tokio::select! {
+                    biased;
+                    // Either side may end the connection in any way.
+                    _ = relay(stream, server, attempt) => {}
+                    () = abandoned => {}
+                }
                 return;
             }
             Err(error) => attempt.not_reached(&error),

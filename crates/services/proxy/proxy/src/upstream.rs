@@ -151,7 +151,15 @@ impl Upstream<'_> {
                 let own = HeaderValue::from_str(&attempt.address);
                 request.headers_mut().insert(HOST, own.unwrap_or(HeaderValue::from_static("")));
             }
-            let mut failed = match sender.send(request).await {
+            let sent = tokio::select! {
+                biased;
+                sent = sender.send(request) => sent,
+                () = attempt.until_abandoned() => {
+                    attempt.failed();
+                    return Err(Failure::Lost);
+                }
+            };
+            let mut failed = match sent {
                 Ok(response) => return Ok(self.accept(response, sender, attempt)),
                 Err(failed) => failed,
             };
