@@ -15,8 +15,8 @@ pub struct GroupConfig {
     /// How often this process has left the group and returned to it, below 2¹⁶. It keeps numbers apart that must not be used
     /// twice in an incarnation.
     pub returns: u64,
-    /// How many bytes of applied entries the log keeps for lagging followers. A follower that lags
-    /// more gets a snapshot.
+    /// How many bytes of applied entries the log keeps for lagging followers. A follower that was away
+    /// for longer gets a snapshot.
     pub trailing_bytes: usize,
     /// An injected fault, with which the simulator proves that its checkers work. `None` everywhere
     /// else.

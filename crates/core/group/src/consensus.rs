@@ -11,6 +11,7 @@
 use bytes::Bytes;
 use std::borrow::{Borrow, BorrowMut};
 use std::fmt;
+use std::time::Duration;
 use synod_consensus::{
     Ballot, Change, Config, Effects, Entry, Instant, LogIndex, LogReadId, Membership, Message,
     NotTaken, Origin, ReadId, Replica, SnapshotMeta, SoftState, StoreId, WriteId,
@@ -128,6 +129,11 @@ pub trait Consensus: fmt::Debug {
     /// [`Replica::decline_leadership`]. An implementation without it leads until it stops.
     fn decline_leadership(&mut self, _now: Instant) {}
 
+    /// [`Replica::needed_by_followers`]. An implementation without it sends more snapshots.
+    fn needed_by_followers(&self, _within: Duration) -> Vec<(StoreId, LogIndex)> {
+        Vec::new()
+    }
+
     /// [`Replica::is_handing_over`].
     fn is_handing_over(&self) -> bool {
         false
@@ -243,6 +249,10 @@ impl Consensus for Replica {
         Replica::decline_leadership(self, now);
     }
 
+    fn needed_by_followers(&self, within: Duration) -> Vec<(StoreId, LogIndex)> {
+        Replica::needed_by_followers(self, within)
+    }
+
     fn is_handing_over(&self) -> bool {
         Replica::is_handing_over(self)
     }
@@ -285,6 +295,10 @@ impl Consensus for Box<dyn Consensus> {
 
     fn decline_leadership(&mut self, now: Instant) {
         (**self).decline_leadership(now);
+    }
+
+    fn needed_by_followers(&self, within: Duration) -> Vec<(StoreId, LogIndex)> {
+        (**self).needed_by_followers(within)
     }
 
     fn is_handing_over(&self) -> bool {

@@ -1,5 +1,6 @@
 //! The group: dispatches inputs to its parts and collects their effects.
 
+use crate::catch_up::Retention;
 use crate::control::LeadershipTransfers;
 use crate::damage::Damages;
 use crate::leader_term::LeaderTerm;
@@ -49,6 +50,7 @@ pub struct Group<C = Replica> {
     pub(crate) refused_by: Option<Ballot>,
     pub(crate) outgoing: OutgoingSnapshots,
     pub(crate) incoming: Option<IncomingSnapshot>,
+    pub(crate) retention: Retention,
     /// The generation that the log names.
     pub(crate) generation: Generation,
     pub(crate) damages: Damages,
@@ -130,6 +132,7 @@ impl<C: Consensus> Group<C> {
             refused_by: None,
             outgoing: OutgoingSnapshots::new(incarnation, config.returns),
             incoming: None,
+            retention: Retention::default(),
             generation,
             damages: Damages::default(),
             effects: GroupEffects::default(),
@@ -165,7 +168,8 @@ impl<C: Consensus> Group<C> {
             // Hosts also send it to leave a group.
             Input::PersistFailed => self.stop("its replica has stopped"),
             Input::Applied(index) => self.on_applied(index),
-            Input::Flushed(index) => self.compact_behind(index),
+            Input::Flushed(index) => self.flushed(index),
+            Input::AllowCatchUp(bytes) => self.allow_catch_up(bytes),
             Input::SnapshotOpened { session, index } => self.snapshot_opened(session, index),
             Input::ChunkRead { session, number, chunk, resume, last } => {
                 self.chunk_read(session, number, chunk, resume, last);
@@ -345,15 +349,6 @@ impl<C: Consensus> Group<C> {
             Committed { entry, request }
         };
         entries.into_iter().map(hand_out).collect()
-    }
-
-    /// Compacts the log up to what the state machine holds durably, except for the tail that
-    /// lagging followers need.
-    fn compact_behind(&mut self, flushed: LogIndex) {
-        let upto = flushed.min(self.applied);
-        if let Some(index) = self.replica.compaction_point(upto, self.config.trailing_bytes) {
-            self.replica.compact(self.now, index);
-        }
     }
 
     fn stop(&mut self, why: &'static str) {

@@ -106,6 +106,9 @@ pub enum Input {
     /// The state machine holds all entries up to this index durably. The log may drop them, except
     /// for the configured trailing bytes.
     Flushed(LogIndex),
+    /// From now on, the log may keep this many more bytes for followers that catch up; at first none. The host repeats it
+    /// regularly, and the log then drops what they no longer need.
+    AllowCatchUp(usize),
     /// Answers [`SnapshotEffect::Open`](crate::SnapshotEffect::Open): the host holds a view of the
     /// applied state.
     SnapshotOpened {

@@ -22,6 +22,7 @@
 //! Each module has its own, and the simulator, `synod-sim`, runs whole clusters of groups through
 //! every fault.
 
+mod catch_up;
 mod config;
 mod consensus;
 mod control;
@@ -41,6 +42,7 @@ mod snapshot_sessions;
 mod snapshot_transfer;
 mod wire;
 
+pub use catch_up::Backlog;
 pub use config::{GroupConfig, GroupFault, GroupStatus, StatusMark};
 pub use consensus::Consensus;
 pub use damage::{Damage, Repair};

@@ -60,3 +60,14 @@ pub const HAND_OVER_DOUBLINGS_MAX: u32 = 5;
 /// A member that pauses because of damage accepts this many bytes of entries, which stay in memory. Then it lags like a slow
 /// follower.
 pub const PAUSED_APPEND_BYTES_MAX: usize = 64 << 20;
+
+/// The log keeps entries for a follower until that has been silent for this many election timeouts. Its replies may queue
+/// behind the chunks of snapshots.
+pub const FOLLOWER_SILENCE_ELECTION_TIMEOUTS: u32 = 4;
+
+/// A receiver that makes a snapshot durable reminds the sender of it after this many election timeouts. A leader waits for four.
+pub const SNAPSHOT_REMINDER_ELECTION_TIMEOUTS: u32 = 3;
+
+/// It does so at most this often: for five minutes with the default timeouts. Its disk may hang, and the sender frees no space
+/// that the snapshot reads.
+pub const SNAPSHOT_REMINDERS_MAX: u32 = 200;

@@ -173,6 +173,7 @@ fn put_input(out: &mut Writer, input: &Input) {
             out.u8(20).bool(*damage == Damage::Halted).u8(*repair as u8);
         }
         Input::Rebuilt => _ = out.u8(21),
+        Input::AllowCatchUp(bytes) => _ = out.u8(24).varint(*bytes as u64),
     }
 }
 
@@ -248,6 +249,7 @@ fn get_input(input: &mut Reader) -> Result<Input, DecodeError> {
         8 => Input::PersistFailed,
         9 => Input::Applied(get_index(input)?),
         10 => Input::Flushed(get_index(input)?),
+        24 => Input::AllowCatchUp(input.varint()?.try_into().unwrap_or(usize::MAX)),
         11 => Input::SnapshotOpened { session: input.varint()?, index: get_index(input)? },
         12 => Input::ChunkRead {
             session: input.varint()?,

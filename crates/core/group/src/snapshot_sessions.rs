@@ -4,7 +4,7 @@
 //! receiver is never flooded. A session belongs to one view on one store: with another sender, or
 //! the same one after a restart, the transfer starts over.
 
-use crate::limits::{CHUNK_ATTEMPTS_MAX, CHUNK_RETRY};
+use crate::limits::{CHUNK_ATTEMPTS_MAX, CHUNK_RETRY, SNAPSHOT_REMINDERS_MAX};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -24,6 +24,25 @@ pub(crate) struct Session {
     /// Known once the host holds the view.
     pub(crate) meta: Option<SnapshotMeta>,
     pub(crate) active_at: Instant,
+    /// The last applied entry when the view was requested. The view has at least that.
+    applied: LogIndex,
+    /// The number and the size of the chunks that were sent, without repetitions.
+    sent_chunks: u64,
+    pub(crate) sent_bytes: u64,
+}
+
+impl Session {
+    /// The index of the snapshot, or a lower one until that is known.
+    pub(crate) fn index(&self) -> LogIndex {
+        self.meta.as_ref().map_or(self.applied, |meta| meta.index)
+    }
+
+    pub(crate) fn count_chunk(&mut self, number: u64, bytes: usize) {
+        if number >= self.sent_chunks {
+            self.sent_chunks = number.saturating_add(1);
+            self.sent_bytes += bytes as u64;
+        }
+    }
 }
 
 /// Each incarnation has its own range of session numbers, so that none is used twice.
@@ -45,10 +64,16 @@ impl OutgoingSnapshots {
         self.sessions.iter().find(|(_, it)| it.to == to).map(|(number, it)| (*number, it))
     }
 
-    pub(crate) fn begin(&mut self, to: StoreId, now: Instant) -> u64 {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (u64, &Session)> {
+        self.sessions.iter().map(|(number, session)| (*number, session))
+    }
+
+    pub(crate) fn begin(&mut self, to: StoreId, applied: LogIndex, now: Instant) -> u64 {
         let number = self.next_session;
         self.next_session += 1;
-        self.sessions.insert(number, Session { to, meta: None, active_at: now });
+        let session =
+            Session { to, meta: None, active_at: now, applied, sent_chunks: 0, sent_bytes: 0 };
+        self.sessions.insert(number, session);
         number
     }
 
@@ -91,6 +116,7 @@ pub(crate) struct IncomingSnapshot {
     number: u64,
     after: Bytes,
     attempts: u32,
+    reminders: u32,
 }
 
 /// What the receiver waits for.
@@ -135,6 +161,7 @@ impl IncomingSnapshot {
             number: 0,
             after: Bytes::new(),
             attempts: 0,
+            reminders: 0,
         }
     }
 
@@ -175,13 +202,30 @@ impl IncomingSnapshot {
             return if self.attempts < CHUNK_ATTEMPTS_MAX { Next::Fetch } else { Next::GiveUp };
         }
         self.attempts = 0;
-        self.number += 1;
-        self.after = request.unwrap_or_else(|| resume.clone());
         if *last {
             self.phase = Phase::Finishing;
             return Next::Finish;
         }
+        self.number += 1;
+        self.after = request.unwrap_or_else(|| resume.clone());
         Next::Fetch
+    }
+
+    /// Returns when to ask for the last chunk again, so that the sender keeps the session and its log. Making a large state
+    /// durable can take longer than a session may be idle.
+    pub(crate) fn remind_at(&self, interval: Duration) -> Instant {
+        match self.phase {
+            _ if self.reminders >= SNAPSHOT_REMINDERS_MAX => Instant::NEVER,
+            Phase::Finishing | Phase::Installing { .. } => self.active_at.after(interval),
+            Phase::Fetching { .. } | Phase::Writing { .. } | Phase::CatchingUp => Instant::NEVER,
+        }
+    }
+
+    /// Returns the number and start key of the last chunk, and restarts the interval.
+    pub(crate) fn remind(&mut self, now: Instant) -> (u64, Bytes) {
+        self.active_at = now;
+        self.reminders += 1;
+        (self.number, self.after.clone())
     }
 
     pub(crate) fn retry_at(&self) -> Instant {

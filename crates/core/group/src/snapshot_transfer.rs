@@ -1,6 +1,6 @@
 //! Snapshot transfers between two members of a group.
 
-use crate::limits::SNAPSHOT_IDLE_ELECTION_TIMEOUTS;
+use crate::limits::{SNAPSHOT_IDLE_ELECTION_TIMEOUTS, SNAPSHOT_REMINDER_ELECTION_TIMEOUTS};
 use crate::snapshot_sessions::{IncomingSnapshot, Next, Phase};
 use crate::{Consensus, Damage, Group, GroupMessage, SnapshotEffect};
 use bytes::Bytes;
@@ -13,6 +13,10 @@ impl<C: Consensus> Group<C> {
         self.config.consensus.election_timeout * SNAPSHOT_IDLE_ELECTION_TIMEOUTS
     }
 
+    fn reminder_interval(&self) -> Duration {
+        self.config.consensus.election_timeout * SNAPSHOT_REMINDER_ELECTION_TIMEOUTS
+    }
+
     fn snapshot_effect(&mut self, effect: SnapshotEffect) {
         self.effects.snapshots.push(effect);
     }
@@ -22,7 +26,7 @@ impl<C: Consensus> Group<C> {
     /// Handles a follower that can catch up only by a snapshot.
     pub(crate) fn snapshot_needed(&mut self, to: StoreId) {
         let Some((session, known)) = self.outgoing.session_to(to) else {
-            let session = self.outgoing.begin(to, self.now);
+            let session = self.outgoing.begin(to, self.applied, self.now);
             return self.snapshot_effect(SnapshotEffect::Open { session });
         };
         if let Some(meta) = known.meta.clone() {
@@ -66,6 +70,7 @@ impl<C: Consensus> Group<C> {
         last: bool,
     ) {
         if let Some(open) = self.outgoing.get_mut(session) {
+            open.count_chunk(number, chunk.len());
             let to = open.to;
             self.send(to, GroupMessage::SnapshotChunk { session, number, chunk, resume, last });
         }
@@ -274,7 +279,7 @@ impl<C: Consensus> Group<C> {
         }
         let Some(incoming) = &self.incoming else { return };
         if incoming.is_finishing() {
-            return;
+            return self.remind_sender();
         }
         if self.now.since(incoming.active_at) >= limit {
             self.give_up();
@@ -283,11 +288,22 @@ impl<C: Consensus> Group<C> {
         }
     }
 
+    fn remind_sender(&mut self) {
+        let (now, interval) = (self.now, self.reminder_interval());
+        if let Some(incoming) = self.incoming.as_mut().filter(|it| it.remind_at(interval) <= now) {
+            let (to, session) = (incoming.from, incoming.session);
+            let (number, after) = incoming.remind(now);
+            self.send(to, GroupMessage::SnapshotFetch { session, number, after });
+        }
+    }
+
     pub(crate) fn next_snapshot_timeout(&self) -> Instant {
         let limit = self.idle_limit();
         let outgoing = self.outgoing.oldest_activity().map_or(Instant::NEVER, |at| at.after(limit));
-        let incoming = self.incoming.as_ref().filter(|incoming| !incoming.is_finishing());
-        let incoming = incoming.map_or(Instant::NEVER, |incoming| {
+        let incoming = self.incoming.as_ref().map_or(Instant::NEVER, |incoming| {
+            if incoming.is_finishing() {
+                return incoming.remind_at(self.reminder_interval());
+            }
             incoming.retry_at().min(incoming.active_at.after(limit))
         });
         outgoing.min(incoming)

@@ -1,6 +1,8 @@
 //! Operator requests: each has one outcome, a leadership transfer neither loses nor refuses a
 //! client's proposal, and a recording of all of it replays exactly.
 
+#[path = "operators/catch_up.rs"]
+mod catch_up;
 #[path = "operators/damage.rs"]
 mod damage;
 

@@ -80,6 +80,15 @@ impl Progress {
         matches!(self.mode, Mode::Replicate { .. })
     }
 
+    /// The index after which the follower needs the log; `None` while it waits for a snapshot.
+    pub(crate) fn needs_after(&self) -> Option<LogIndex> {
+        match self.mode {
+            Mode::Probe { .. } => Some(self.next.previous()),
+            Mode::Replicate { .. } => Some(self.matched),
+            Mode::Snapshot { .. } => None,
+        }
+    }
+
     /// Whether an append may be sent now.
     pub(crate) fn may_send(&self, inflight_max: usize) -> bool {
         match &self.mode {

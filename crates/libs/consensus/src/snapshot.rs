@@ -9,7 +9,8 @@ use crate::fault::ConsensusFault;
 use crate::log::Log;
 use crate::recover;
 use crate::replica::{Replica, State};
-use crate::{Entry, Instant, LogIndex, Protocol, SnapshotMeta};
+use crate::{Entry, Instant, LogIndex, Protocol, SnapshotMeta, StoreId};
+use std::time::Duration;
 
 impl Replica {
     /// Drops the log up to `index`, which the state machine's durable state must cover. Ignored if
@@ -28,6 +29,17 @@ impl Replica {
     #[must_use]
     pub fn compaction_point(&self, upto: LogIndex, trailing_bytes: usize) -> Option<LogIndex> {
         self.log.compaction_point(upto, trailing_bytes)
+    }
+
+    /// For each follower that this leader has heard from `within` that time, the index after which it needs the log. A host that
+    /// [compacts](Replica::compact) no further spares it a snapshot. Followers that wait for one are left out.
+    #[must_use]
+    pub fn needed_by_followers(&self, within: Duration) -> Vec<(StoreId, LogIndex)> {
+        let followers = self.leadership().into_iter().flat_map(|leader| leader.progress.iter());
+        followers
+            .filter(|(_, progress)| self.now.since(progress.heard_at) < within)
+            .filter_map(|(store, progress)| Some((*store, progress.needs_after()?)))
+            .collect()
     }
 
     /// Replaces the log by a snapshot, whose state the host holds durably under a new generation.
