@@ -4,11 +4,20 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::sync::watch;
 
+/// Why a node that runs cannot do its work, although other members may.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Inability {
+    /// It has had no leader for longer than an election takes, and reaches no majority.
+    CutOff,
+    /// Its disk has stored nothing for seconds, in which a majority has gone on without it.
+    DiskStalled,
+}
+
 /// What the node tells its protocols. Clones refer to the same state.
 #[derive(Clone, Debug, Default)]
 pub struct Availability {
     is_stopping: Arc<AtomicBool>,
-    is_cut_off: watch::Sender<bool>,
+    inability: watch::Sender<Option<Inability>>,
 }
 
 impl Availability {
@@ -23,22 +32,27 @@ impl Availability {
         self.is_stopping.store(true, Ordering::Relaxed);
     }
 
-    /// Whether the node has had no leader for longer than an election takes, and reaches no majority. Other nodes may
-    /// have one, so a protocol sends its clients away instead of letting them wait.
+    /// Why the node cannot do its work, if it cannot.
     #[must_use]
-    pub fn is_cut_off(&self) -> bool {
-        *self.is_cut_off.borrow()
+    pub fn inability(&self) -> Option<Inability> {
+        *self.inability.borrow()
     }
 
-    /// Waits until [`Availability::is_cut_off`].
-    pub async fn until_cut_off(&self) {
+    /// Whether it has an [`Inability`]. A protocol then sends its clients away instead of letting them wait.
+    #[must_use]
+    pub fn is_unable(&self) -> bool {
+        self.inability().is_some()
+    }
+
+    /// Waits until [`Availability::is_unable`].
+    pub async fn until_unable(&self) {
         // `self` has the sender.
-        _ = self.is_cut_off.subscribe().wait_for(|it| *it).await;
+        _ = self.inability.subscribe().wait_for(Option::is_some).await;
     }
 
-    /// Notes whether the node is cut off. Returns whether that is a change.
+    /// Notes the node's judgement of itself. Returns whether that is a change.
     #[must_use]
-    pub fn set_cut_off(&self, is_cut_off: bool) -> bool {
-        self.is_cut_off.send_if_modified(|it| std::mem::replace(it, is_cut_off) != is_cut_off)
+    pub fn set_inability(&self, inability: Option<Inability>) -> bool {
+        self.inability.send_if_modified(|last| std::mem::replace(last, inability) != inability)
     }
 }

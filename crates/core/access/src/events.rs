@@ -26,6 +26,8 @@ pub struct NodeView {
     pub name: String,
     /// Whether it lives, as far as gossip can tell.
     pub is_alive: bool,
+    /// Whether it says that it [cannot do its work](crate::Inability).
+    pub is_unable: bool,
     /// What can fail together with it.
     pub zone: String,
     /// The release that it runs.

@@ -65,7 +65,7 @@ pub use alarms::{
     ALARMS_MAX, Alarm, AlarmChange, AlarmKind, AlarmRefusal, SharedAlarms, adds_data,
 };
 pub use audit::{Audit, AuditEvent, AuditEvents, AuditLine, AuditResult, Audited, AuditedRequest};
-pub use availability::Availability;
+pub use availability::{Availability, Inability};
 pub use backups::{
     BackupSource, KeySpaceExport, KeySpaceRestore, PinnedCluster, PinnedKeySpace, PinnedService,
     PinnedState, StateChunks, chunks_of,
@@ -93,7 +93,7 @@ pub use overview::{
 };
 pub use peers::{Opening, Peers};
 pub use placement::{Copies, KeySpaceMove, MemberShare, NoPlan, PlacementPlan, PlanRefusal};
-pub use problems::{MemberProblem, MemberProblems};
+pub use problems::{CATCHING_UP, MemberProblem, MemberProblems, NOT_CATCHING_UP, catch_up_subject};
 pub use safety::{Judge, SharedJudge};
 pub use status::{
     ClusterVersions, Identity, Leadership, MemberVersion, NodeMetrics, StageDurations,

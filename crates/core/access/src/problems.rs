@@ -3,11 +3,24 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+use synod_consensus::{GroupId, StoreId};
 use tokio::time::Instant;
 use tracing::{info, warn};
 
 /// How many problems of one kind a node keeps. Clients can choose subjects, and an operator needs only examples.
 const SUBJECTS_MAX: usize = 16;
+
+/// The kind of a leader's report that a follower is far behind, and that the gap shrinks.
+pub const CATCHING_UP: &str = "replica-catching-up";
+
+/// The kind of its report that the gap does not shrink.
+pub const NOT_CATCHING_UP: &str = "replica-not-catching-up";
+
+/// The subject of both kinds.
+#[must_use]
+pub fn catch_up_subject(follower: StoreId, group: GroupId) -> String {
+    format!("{:x} {}", follower.0, group.0)
+}
 
 /// Something that is wrong with a member.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

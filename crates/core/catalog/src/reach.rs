@@ -25,6 +25,27 @@ impl Reach {
         let sum = votes.sum::<i32>() + if reaches { 1 } else { -1 };
         if sum == 0 { reaches } else { sum > 0 }
     }
+
+    fn misses(&self, member: StoreId, other: StoreId) -> bool {
+        self.0.get(&member).is_some_and(|unreached| unreached.contains(&other))
+    }
+
+    /// How many of `members` live, and have certainly lost their link to `store`: both ends say so. The last report of a
+    /// member that has died names nobody.
+    #[must_use]
+    pub fn cut_links(&self, store: StoreId, members: &BTreeSet<StoreId>) -> usize {
+        let is_cut = |other: &&StoreId| self.misses(store, **other) && self.misses(**other, store);
+        members.iter().filter(is_cut).count()
+    }
+
+    /// Like [`Reach::cut_links`], but the word of one end suffices; `None` if `store` says nothing.
+    #[must_use]
+    pub fn doubtful_links(&self, store: StoreId, members: &BTreeSet<StoreId>) -> Option<usize> {
+        let living = members.iter().filter(|member| self.0.contains_key(member));
+        let is_doubtful =
+            |other: &&StoreId| self.misses(store, **other) || self.misses(**other, store);
+        self.0.contains_key(&store).then(|| living.filter(is_doubtful).count())
+    }
 }
 
 #[cfg(test)]
@@ -48,6 +69,21 @@ mod tests {
         assert!(is_reached(&[(2, &[]), (3, &[])], false), "only this one lacks the way");
         assert!(!is_reached(&[(2, &[9]), (3, &[9])], true), "only this one has a way");
         assert!(!is_reached(&[(2, &[9]), (3, &[]), (4, &[9])], false));
+    }
+
+    #[test]
+    fn a_link_is_cut_only_if_both_ends_say_so() {
+        let members = (1..=3).map(StoreId).collect();
+        let links = |reach: &Reach, store| {
+            let store = StoreId(store);
+            (reach.cut_links(store, &members), reach.doubtful_links(store, &members))
+        };
+        let cut = reach(&[(1, &[2]), (2, &[1]), (3, &[])]);
+        assert_eq!([links(&cut, 1), links(&cut, 3)], [(1, Some(1)), (0, Some(0))]);
+        let just_died = reach(&[(1, &[2]), (2, &[]), (3, &[])]);
+        assert_eq!(links(&just_died, 1), (0, Some(1)));
+        let dead = reach(&[(1, &[2]), (3, &[2])]);
+        assert_eq!([links(&dead, 1), links(&dead, 2)], [(0, Some(0)), (0, None)]);
     }
 
     #[test]

@@ -20,6 +20,7 @@ use crate::core_group::CoreGroup;
 use crate::departure::Departure;
 use crate::inbox::{Inbox, InboxBatch};
 use crate::recording::Recording;
+use crate::review::Stall;
 use crate::trace_point;
 use crate::tuning::Tuning;
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,6 +44,7 @@ pub(crate) struct Core {
     tuning: Tuning,
     router: EffectRouter,
     effects: GroupEffects,
+    stall: Stall,
 }
 
 /// What a group waits for.
@@ -63,7 +65,8 @@ impl Core {
         let active = groups.keys().copied().collect();
         let (waiting, effects) = (BTreeMap::new(), GroupEffects::default());
         let proposals = ProposalTurns::default();
-        Self { clock, inbox, groups, waiting, active, proposals, tuning, router, effects }
+        let stall = Stall::default();
+        Self { clock, inbox, groups, waiting, active, proposals, tuning, router, effects, stall }
     }
 
     /// Runs until the inbox reports a stop.
@@ -146,6 +149,27 @@ impl Core {
         }
         for (group, departure) in batch.left {
             self.leave(group, departure);
+        }
+        if let Some(catch_up_bytes) = batch.review {
+            self.review(catch_up_bytes);
+        }
+    }
+
+    /// Publishes who is far behind and whether the disk hangs, and divides `catch_up_bytes` among the groups that need them.
+    fn review(&mut self, catch_up_bytes: usize) {
+        for group in self.groups.values() {
+            group.shared.set_backlogs(group.recorded.group().backlogs());
+        }
+        let groups = self.groups.values().map(|group| group.recorded.group());
+        let replicas = groups.clone().map(|group| group.replica());
+        self.stall.review(replicas.map(|replica| (replica.durable(), replica.committed())));
+        self.router.requests.set_disk_stalled(self.stall.is_confirmed());
+
+        let keeping = groups.filter(|group| group.keeps_log_for_follower()).count();
+        let share_bytes = catch_up_bytes / keeping.max(1);
+        let ids: Vec<GroupId> = self.groups.keys().copied().collect();
+        for id in ids {
+            self.handle(id, Input::AllowCatchUp(share_bytes));
         }
     }
 

@@ -165,6 +165,19 @@ impl HostHandle {
         self.shared.log.push(LogTask::LowOnSpace(is_low), 0);
     }
 
+    /// Has the core review its groups. Their logs may keep `catch_up_bytes` together for followers that catch up. Must be called
+    /// every [`REVIEW_INTERVAL`](crate::limits::REVIEW_INTERVAL).
+    pub fn review(&self, catch_up_bytes: usize) {
+        self.shared.inbox.review(catch_up_bytes);
+    }
+
+    /// Whether the log has stored nothing for seconds, in which other members have committed entries. Requests are refused
+    /// meanwhile, so that clients try another member.
+    #[must_use]
+    pub fn is_disk_stalled(&self) -> bool {
+        self.shared.requests.is_disk_stalled()
+    }
+
     /// What a group takes on disk and in memory, in bytes. The groups of every cluster count together.
     pub fn size_of(&self, group: GroupId) -> u64 {
         self.shared.engines.upgrade().map_or(0, |engines| engines.bytes_of(group))

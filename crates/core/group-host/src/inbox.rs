@@ -56,6 +56,8 @@ pub(crate) struct InboxBatch {
     pub(crate) questions: Vec<(GroupId, RequestId, Bytes, Instant)>,
     /// Requests to transfer leadership.
     pub(crate) controls: Vec<(GroupId, Input)>,
+    /// The groups are due for a review, and their logs may keep this many bytes together for followers that catch up.
+    pub(crate) review: Option<usize>,
     /// The log has failed permanently.
     pub(crate) log_failed: bool,
     /// The core must stop.
@@ -77,6 +79,7 @@ impl InboxBatch {
             || !self.controls.is_empty()
             || !self.hosted.is_empty()
             || !self.left.is_empty()
+            || self.review.is_some()
             || self.log_failed
             || self.stop
     }
@@ -195,6 +198,10 @@ impl Inbox {
 
     pub(crate) fn completion(&self, group: GroupId, input: Input) {
         self.add(|batch| batch.completions.push((group, input)));
+    }
+
+    pub(crate) fn review(&self, catch_up_bytes: usize) {
+        self.add(|batch| batch.review = Some(catch_up_bytes));
     }
 
     pub(crate) fn log_failed(&self) {

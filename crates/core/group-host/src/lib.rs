@@ -59,6 +59,7 @@ pub mod random;
 mod read_key;
 mod recording;
 mod requests;
+mod review;
 mod scrub_thread;
 mod shared_status;
 mod snapshot_source;

@@ -117,3 +117,9 @@ pub const TRANSACTIONS_IN_FLIGHT_MAX: usize = 2 << 10;
 /// The writes of a group whose times are kept until their entries are applied: some seconds of a busy group's. The requests in older
 /// ones get the times of a later write.
 pub const TIMED_WRITES_MAX: usize = 4096;
+
+/// How often the core reviews its groups.
+pub const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
+
+/// A disk counts as stalled after this many reviews without a write. A busy disk can take a second or two for a sync.
+pub const STALLED_REVIEWS_MIN: u32 = 4;

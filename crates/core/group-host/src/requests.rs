@@ -8,7 +8,7 @@ use crate::failure::{failure_of, transfer_failure_of};
 use crate::timeline::Timeline;
 use bytes::Bytes;
 use std::collections::HashMap;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 use synod_access::{Failure, Refused, Unknown};
@@ -39,6 +39,8 @@ pub(crate) enum Waiter {
 pub(crate) struct Requests {
     last: AtomicU64,
     proposals_failed: AtomicU64,
+    /// See [`HostHandle::is_disk_stalled`](crate::HostHandle::is_disk_stalled).
+    is_disk_stalled: AtomicBool,
     waiting: Mutex<Waiting>,
 }
 
@@ -51,6 +53,14 @@ struct Waiting {
 impl Requests {
     fn lock(&self) -> MutexGuard<'_, Waiting> {
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn is_disk_stalled(&self) -> bool {
+        self.is_disk_stalled.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_disk_stalled(&self, is_stalled: bool) {
+        self.is_disk_stalled.store(is_stalled, Ordering::Relaxed);
     }
 
     /// Adds a request, and returns its id. Returns `None` if the node has stopped.

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use synod_catalog::{GroupRecords, Holding, LeftGroup};
 use synod_consensus::{Ballot, GroupId, LogIndex, Membership, StoreId};
-use synod_group::{Group, GroupStatus};
+use synod_group::{Backlog, Group, GroupStatus};
 use synod_mvcc::Reader;
 use synod_storage::StateView;
 use tokio::sync::watch;
@@ -65,6 +65,7 @@ pub struct SharedGroup {
     /// Whether the reader shows the group's state: not if that was lost before the start.
     has_state: AtomicBool,
     admission: RwLock<Admission>,
+    backlogs: RwLock<Vec<(StoreId, Backlog)>>,
     is_data_group: AtomicBool,
     /// The size of the entries that the state machine has and has not applied yet.
     bytes_to_apply: AtomicUsize,
@@ -182,6 +183,7 @@ impl SharedGroup {
             serves,
             has_state: AtomicBool::new(true),
             admission: RwLock::default(),
+            backlogs: RwLock::default(),
             is_data_group: AtomicBool::default(),
             bytes_to_apply,
             applied_bytes,
@@ -219,6 +221,15 @@ impl SharedGroup {
 
     pub(crate) fn admission(&self) -> Admission {
         *self.admission.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// [`Group::backlogs`], as of the last [review](crate::HostHandle::review).
+    pub fn backlogs(&self) -> Vec<(StoreId, Backlog)> {
+        self.backlogs.read().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(crate) fn set_backlogs(&self, backlogs: Vec<(StoreId, Backlog)>) {
+        *self.backlogs.write().unwrap_or_else(PoisonError::into_inner) = backlogs;
     }
 
     /// See [`Group::is_up_to_date`].

@@ -160,7 +160,8 @@ impl HostHandle {
     /// `to` is not a voter of it. After [`Unknown::TransferTimeout`](synod_access::Unknown) `to`
     /// may still become the leader: it did not catch up or answer in time.
     pub async fn transfer(&self, group: GroupId, to: StoreId) -> Result<(), Failure> {
-        let permit = self.admit(group)?;
+        self.hosted(group)?;
+        let permit = self.permit_despite_stall()?;
         let (sender, receiver) = oneshot::channel();
         let request = self.add_request(Waiter::Control(sender, permit), Timeline::begin())?;
         let deadline = self.deadline();
@@ -208,6 +209,13 @@ impl HostHandle {
 
     /// A permit for one more request.
     fn permit(&self) -> Result<OwnedSemaphorePermit, Failure> {
+        if self.is_disk_stalled() {
+            return Err(Failure::Refused(Refused::NoLeader));
+        }
+        self.permit_despite_stall()
+    }
+
+    fn permit_despite_stall(&self) -> Result<OwnedSemaphorePermit, Failure> {
         let in_flight = Arc::clone(&self.shared.in_flight);
         in_flight.try_acquire_owned().map_err(|_| Failure::Refused(Refused::TooManyRequests))
     }

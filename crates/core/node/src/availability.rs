@@ -1,9 +1,9 @@
-//! Moves work to other members: the leadership when this node stops, and the clients when it is cut off.
+//! Moves work to other members: the leadership when this node stops, and the clients when it cannot do its work.
 
 use crate::handle::NodeHandle;
 use crate::limits::MEMBERS_CHECK_INTERVAL;
 use std::time::Duration;
-use synod_access::Leadership;
+use synod_access::{Inability, Leadership, MemberProblem};
 use synod_consensus::{GroupId, StoreId};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
@@ -12,8 +12,10 @@ use tracing::{debug, info, warn};
 /// How long a node without a majority lets its clients wait for a leader: longer than an election, or a quick restart.
 const CUT_OFF_AFTER: Duration = Duration::from_secs(3);
 
-/// Keeps [`synod_access::Availability::is_cut_off`] up to date. Runs as long as the node.
-pub(crate) async fn watch_majority(node: NodeHandle) {
+const DISK_STALLED: &str = "disk-stalled";
+
+/// Keeps [`synod_access::Availability::inability`] up to date. Runs as long as the node.
+pub(crate) async fn watch_ability(node: NodeHandle) {
     let mut connections = node.shared.transport.connections_changed();
     let mut leader = node.host().status().meta().leader_changed();
     let mut leaderless_since = None;
@@ -21,21 +23,46 @@ pub(crate) async fn watch_majority(node: NodeHandle) {
         let has_leader = node.known_leadership(GroupId::META).leader.is_some();
         leaderless_since = (!has_leader).then(|| leaderless_since.unwrap_or_else(Instant::now));
         let is_overdue = leaderless_since.is_some_and(|it| it.elapsed() >= CUT_OFF_AFTER);
-        let is_cut_off = is_overdue && !node.reaches_majority();
-        match node.shared.environment.availability.set_cut_off(is_cut_off) {
-            true if is_cut_off => warn!(
-                "this node reaches no majority of the members, and sends the clients of Kafka, S3 and \
-                 WebHDFS away: check the network, and whether the other members run"
-            ),
-            true => info!("this node reaches a majority of the members again"),
-            false => {}
+        let inability = if node.host().is_disk_stalled() {
+            Some(Inability::DiskStalled)
+        } else if is_overdue && !node.reaches_majority() {
+            Some(Inability::CutOff)
+        } else {
+            None
+        };
+        let before = node.shared.environment.availability.inability();
+        if node.shared.environment.availability.set_inability(inability) {
+            report(&node, before, inability);
         }
         tokio::select! {
             Ok(()) = connections.changed() => {}
             Ok(()) = leader.changed() => {}
-            () = sleep(MEMBERS_CHECK_INTERVAL), if !has_leader => {}
-            else => return,
+            () = sleep(node.host().clock().until_check(MEMBERS_CHECK_INTERVAL)) => {}
         }
+    }
+}
+
+fn report(node: &NodeHandle, before: Option<Inability>, now: Option<Inability>) {
+    let problems = &node.shared.environment.problems;
+    match before {
+        Some(Inability::CutOff) => info!("this node reaches a majority of the members again"),
+        Some(Inability::DiskStalled) => problems.clear(DISK_STALLED, ""),
+        None => {}
+    }
+    match now {
+        Some(Inability::CutOff) => warn!(
+            "this node reaches no majority of the members, and sends the clients of Kafka, S3 and \
+             WebHDFS away: check the network, and whether the other members run"
+        ),
+        Some(Inability::DiskStalled) => problems.raise(MemberProblem {
+            kind: DISK_STALLED,
+            subject: String::new(),
+            is_critical: true,
+            text: "Its disk has stored nothing for seconds, so it sends its clients to other members."
+                .to_owned(),
+            remedy: "Check the disk and the kernel's log. The member serves again as soon as its disk does.",
+        }),
+        None => {}
     }
 }
 

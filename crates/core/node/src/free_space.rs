@@ -74,7 +74,11 @@ impl Disk {
 
     /// Whether it is time to free space even at a cost: shortly before the first reserve is reached.
     fn is_low(self) -> bool {
-        self.space.free_bytes < self.streams_reserve_bytes() / 4 * 5
+        self.space.free_bytes < self.low_bytes()
+    }
+
+    fn low_bytes(self) -> u64 {
+        self.streams_reserve_bytes() / 4 * 5
     }
 }
 
@@ -171,6 +175,12 @@ impl NodeHandle {
             rewrite_bytes: engines.rewrite_bytes(),
             is_upgraded: self.shared.environment.kind == ClusterKind::Upgraded,
         })
+    }
+
+    /// How much the node can write before its disk is low on space, in bytes.
+    pub(crate) fn spare_disk_bytes(&self) -> u64 {
+        let disk = self.host().engines().and_then(|engines| self.measure_disk(&engines));
+        disk.map_or(u64::MAX, |disk| disk.space.free_bytes.saturating_sub(disk.low_bytes()))
     }
 
     fn measure_space(

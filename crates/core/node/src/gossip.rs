@@ -98,6 +98,11 @@ impl Neighbours {
         self.lock().get(&store)?.as_ref()?.lacks_space
     }
 
+    /// Whether a living member says that it cannot do its work.
+    pub(crate) fn is_unable(&self, store: StoreId) -> bool {
+        self.lock().get(&store).and_then(Option::as_ref).is_some_and(|facts| facts.is_unable)
+    }
+
     /// Whom the living members reach, as they say.
     pub(crate) fn reach(&self) -> Reach {
         let mut reach = Reach::default();
@@ -201,13 +206,16 @@ impl NodeHandle {
     fn look(&self, others: &[StoreId], gossip: &mut Gossip, facts: &mut NodeFacts, now: Duration) {
         let unreached = others.iter().copied().filter(|store| !self.reaches(*store)).collect();
         let (load_percent, lacks_space) = (load_percent(), *self.shared.lack_of_space.borrow());
+        let is_unable = self.shared.environment.availability.is_unable();
         let is_new = facts.unreached != unreached
+            || facts.is_unable != is_unable
             || facts.lacks_space != lacks_space
             || facts.load_percent.abs_diff(load_percent) >= LOAD_CHANGE
             || gossip.facts(self.store().0).is_none();
         if is_new {
             (facts.unreached, facts.load_percent) = (unreached, load_percent);
             facts.lacks_space = lacks_space;
+            facts.is_unable = is_unable;
             gossip.set_facts(facts.encode()).expect("names, zones and members are bounded");
         }
         // Groups of members that have never met would not find each other by themselves.
@@ -256,6 +264,7 @@ impl NodeHandle {
                 id: store.0,
                 name: member.node.name.clone(),
                 is_alive,
+                is_unable: facts.is_unable,
                 zone: facts.zone,
                 release: member.node.release.clone(),
                 load_percent: facts.load_percent,

@@ -1,7 +1,8 @@
 //! A running node: its background tasks, and how it stops them and its host.
 
 use crate::accounts::follow_accounts;
-use crate::availability::watch_majority;
+use crate::availability::watch_ability;
+use crate::catch_up::review_groups;
 use crate::cluster_version::Support;
 use crate::config::NodeConfig;
 use crate::free_space::watch_space;
@@ -11,6 +12,7 @@ use crate::handle::NodeHandle;
 use crate::identity::{IdentityFile, SharedIdentityFile};
 use crate::join::answer_joining_nodes;
 use crate::key_spaces::host_key;
+use crate::leadership::pass_on_leaderships;
 use crate::members::{follow_members, watch_members};
 use crate::roster::NodeRecord;
 use crate::time::keep_time;
@@ -82,7 +84,9 @@ impl Node {
             tasks.spawn("replicas", handle.clone().answer_about_replicas()),
             tasks.spawn("time", keep_time(handle.clone())),
             tasks.spawn("clock", handle.clone().tell_clock()),
-            tasks.spawn("majority", watch_majority(handle.clone())),
+            tasks.spawn("ability", watch_ability(handle.clone())),
+            tasks.spawn("leadership", pass_on_leaderships(handle.clone())),
+            tasks.spawn("reviews", review_groups(handle.clone())),
             tasks.spawn("events", handle.clone().tell_events()),
         ];
         if let Some(host) = &config.key_space_host {

@@ -56,7 +56,8 @@ fn is_known(service: &str) -> bool {
 
 fn now(node: &Access) -> ServingStatus {
     let serves = node.leadership().leader.is_some() && node.status().errors.is_empty();
-    let serves = serves && !node.environment().availability.is_stopping();
+    let availability = &node.environment().availability;
+    let serves = serves && !availability.is_stopping() && !availability.is_unable();
     if serves { ServingStatus::Serving } else { ServingStatus::NotServing }
 }
 

@@ -20,6 +20,8 @@ pub(crate) struct NodeFacts {
     /// The members to which it has no connection.
     pub(crate) unreached: BTreeSet<StoreId>,
     pub(crate) lacks_space: Option<LackOfSpace>,
+    /// See [`synod_access::Inability`].
+    pub(crate) is_unable: bool,
 }
 
 impl NodeFacts {
@@ -36,6 +38,7 @@ impl NodeFacts {
             Some(LackOfSpace::Disk) => 2,
             Some(LackOfSpace::Full) => 3,
         });
+        out.bool(self.is_unable);
         out.into_bytes()
     }
 
@@ -55,7 +58,8 @@ impl NodeFacts {
             3 => Some(LackOfSpace::Full),
             _ => Some(LackOfSpace::Disk),
         };
-        Ok(Self { name, zone, release, load_percent, unreached, lacks_space })
+        let is_unable = fields.remaining() > 0 && fields.bool()?;
+        Ok(Self { name, zone, release, load_percent, unreached, lacks_space, is_unable })
     }
 }
 
@@ -67,13 +71,13 @@ mod tests {
     proptest! {
         #[test]
         fn facts_survive_a_round_trip(
-            name: String, zone: String, release: String, load_percent: u32,
+            name: String, zone: String, release: String, load_percent: u32, is_unable: bool,
             unreached in proptest::collection::btree_set(any::<u64>().prop_map(StoreId), 0..5),
             lacks_space in prop::sample::select(vec![None, Some(LackOfSpace::Quota), Some(LackOfSpace::Disk), Some(LackOfSpace::Full)]),
         ) {
-            let facts = NodeFacts { name, zone, release, load_percent, unreached, lacks_space };
-            let older = facts.encode().slice(..facts.encode().len() - 1);
-            prop_assert_eq!(NodeFacts::decode(older), Ok(NodeFacts { lacks_space: None, ..facts.clone() }));
+            let facts = NodeFacts { name, zone, release, load_percent, unreached, lacks_space, is_unable };
+            let older = facts.encode().slice(..facts.encode().len() - 2);
+            prop_assert_eq!(NodeFacts::decode(older), Ok(NodeFacts { lacks_space: None, is_unable: false, ..facts.clone() }));
             let later = [&facts.encode()[..], b"more"].concat();
             prop_assert_eq!(NodeFacts::decode(facts.encode()), Ok(facts.clone()));
             prop_assert_eq!(NodeFacts::decode(later.into()), Ok(facts));
@@ -95,6 +99,7 @@ mod tests {
             load_percent: 100,
             unreached: (0..MEMBERS_MAX as u64).map(StoreId).collect(),
             lacks_space: None,
+            is_unable: false,
         };
         assert!(facts.encode().len() <= synod_gossip::FACTS_BYTES_MAX);
     }

@@ -39,6 +39,7 @@ impl Proxies {
             id: report.id,
             name: report.name.clone(),
             is_alive: true,
+            is_unable: false,
             zone: String::new(),
             release: report.release.clone(),
             load_percent: report.load_percent,

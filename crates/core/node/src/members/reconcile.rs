@@ -118,8 +118,8 @@ impl NodeHandle {
 
     /// Has the member lead that should, if it can. Returns whether it does now.
     async fn pass_leadership(&self, group: GroupId, record: &GroupRecord) -> bool {
-        let is_other = |leader: &StoreId| *leader != self.store() && self.reaches(*leader);
-        let Some(next) = record.leader.filter(is_other) else { return false };
+        let is_fit = |leader: &StoreId| self.is_fit_to_lead(group, *leader);
+        let Some(next) = record.leader.filter(is_fit) else { return false };
         let passed = self.host().transfer(group, next).await;
         if let Err(failure) = &passed {
             debug!(%group, to = %next, "cannot pass on the leadership yet: {failure}");

@@ -2,7 +2,7 @@
 //!
 //! Group 0 has the schedule, the recovery key, and the progress, which names one member as the **runner**. That member pins all
 //! groups, and passes their changes to a [`synod_backup::repository::Chain`]. The leader of group 0 takes over from a runner that is
-//! down.
+//! down, or cannot do its work.
 //!
 //! # Invariants
 //! - A runner has a term of its own, and records nothing once a later one has begun. It prunes only up to a point that every later

@@ -249,7 +249,7 @@ impl Runner {
             return Ok(None);
         }
         let (own, live) =
-            (member.backups.meta.identity().member_id, member.ask(member.backups.live_members())?);
+            (member.backups.meta.identity().member_id, member.ask(member.backups.able_members())?);
         Ok(live.into_iter().filter(|it| *it != own).min_by_key(|it| it.wrapping_sub(own)))
     }
 

@@ -33,7 +33,7 @@ impl ScheduledBackups {
             return Ok(false);
         }
         if running.is_none()
-            && (runner == own || (leads && !self.live_members().await?.contains(&runner)))
+            && (runner == own || (leads && !self.able_members().await?.contains(&runner)))
         {
             let begin = |records: &mut Records| {
                 (records.schedule.store.is_some() && records.is_run_by(runner, seen.progress.term))
@@ -51,7 +51,9 @@ impl ScheduledBackups {
         Ok(true)
     }
 
-    pub(crate) async fn live_members(&self) -> Result<Vec<u64>, Failure> {
-        Ok(self.meta.nodes().await?.iter().filter(|it| it.is_alive).map(|it| it.id).collect())
+    pub(crate) async fn able_members(&self) -> Result<Vec<u64>, Failure> {
+        let nodes = self.meta.nodes().await?;
+        let able = nodes.iter().filter(|node| node.is_alive && !node.is_unable);
+        Ok(able.map(|node| node.id).collect())
     }
 }

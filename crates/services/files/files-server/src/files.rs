@@ -51,10 +51,10 @@ impl Files {
         self.shared.cluster.node().map(drop)
     }
 
-    /// Fails if this node is cut off, so that a client tries another node instead of waiting for a leader.
-    pub fn require_majority(&self) -> Result<(), Error> {
-        let is_cut_off = self.shared.cluster.meta.environment().availability.is_cut_off();
-        if is_cut_off { Err(Failure::Refused(Refused::NoLeader).into()) } else { Ok(()) }
+    /// Fails if this node cannot do its work, so that a client tries another node instead of waiting.
+    pub fn require_able(&self) -> Result<(), Error> {
+        let is_unable = self.shared.cluster.meta.environment().availability.is_unable();
+        if is_unable { Err(Failure::Refused(Refused::NoLeader).into()) } else { Ok(()) }
     }
 
     /// A page of objects. The caller needs the right to read all keys with the prefix.

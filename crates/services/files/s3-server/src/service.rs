@@ -90,7 +90,7 @@ impl Service {
         let mut response = reply.send(result);
         response.headers_mut().extend(cors);
         response.headers_mut().insert(header::VARY, VARY);
-        if !body.keeps_connection() || self.files.require_majority().is_err() {
+        if !body.keeps_connection() || self.files.require_able().is_err() {
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         }
         response
@@ -138,7 +138,7 @@ impl Service {
         cors: &HeaderMap,
     ) -> Result<(Call, Option<SignatureChain>)> {
         check_support(operation, &head)?;
-        self.files.require_majority()?;
+        self.files.require_able()?;
         let Sender { access, has_signed, chain } =
             authenticate(&self.frontend, parts, &head, operation, form).await?;
         // Any page could otherwise write with its visitor's certificate, or to a node without authentication that the visitor can

@@ -79,7 +79,7 @@ impl Service {
         let is_read =
             body.is_end_stream() || matches!(result, Ok(Content::Created(_) | Content::Appended));
         let mut response = reply::send(result, running);
-        if !is_read || self.files.require_majority().is_err() {
+        if !is_read || self.files.require_able().is_err() {
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         }
         response
@@ -99,7 +99,7 @@ impl Service {
                 .because("web pages cannot write through WebHDFS: use S3, with CORS rules"));
         }
         self.files.ready()?;
-        self.files.require_majority()?;
+        self.files.require_able()?;
         let peer = parts.extensions.get::<Peer>().expect("the port adds it to every request");
         let access = authenticate(&self.frontend, peer, head).await?;
         *sender = Some(access.clone());

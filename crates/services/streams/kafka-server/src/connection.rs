@@ -60,15 +60,15 @@ const LONG_POLL_GRACE: Duration = Duration::from_millis(600);
 /// client could lose responses.
 const LINGER_TIMEOUT: Duration = Duration::from_millis(100);
 
-/// Serves a client until it leaves, or the node stops or is cut off.
+/// Serves a client until it leaves, or the node stops or cannot do its work.
 ///
-/// Clients keep asking a broker for metadata as long as it responds, even if it never names a leader. So a node that is cut off
+/// Clients keep asking a broker for metadata as long as it responds, even if it never names a leader. So such a node
 /// acts like a broker that has failed.
 pub(crate) async fn serve(port: Arc<Port>, accepted: Accepted) -> io::Result<()> {
     let streams = port.streams.clone();
     tokio::select! {
         biased;
-        () = streams.until_cut_off() => Err(io::Error::other("this node reaches no majority")),
+        () = streams.until_unable() => Err(io::Error::other("this node cannot do its work")),
         served = serve_requests(port, accepted) => served,
     }
 }

@@ -222,10 +222,10 @@ impl Streams {
         self.leads(group) || self.needs_substitute(group)
     }
 
-    /// Waits until this node is cut off and serves no partition. A data group can have its majority among a minority of the members.
-    pub(crate) async fn until_cut_off(&self) {
+    /// Waits until this node cannot do its work, and serves no partition. A data group can have its majority among a minority of the members.
+    pub(crate) async fn until_unable(&self) {
         loop {
-            self.0.meta.environment().availability.until_cut_off().await;
+            self.0.meta.environment().availability.until_unable().await;
             let topics = self.topics().unwrap_or_default();
             let groups: BTreeSet<_> = topics.iter().flat_map(|it| &it.partitions).collect();
             if !groups.into_iter().any(|group| self.serves(*group)) {

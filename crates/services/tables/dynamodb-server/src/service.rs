@@ -172,7 +172,7 @@ impl Service {
     }
 
     fn is_leaving(&self) -> bool {
-        self.availability.is_cut_off() || self.availability.is_stopping()
+        self.availability.is_unable() || self.availability.is_stopping()
     }
 
     async fn run(
@@ -206,7 +206,7 @@ impl Service {
         memory.resize(text.len());
         // Only now, so that the connection stays usable.
         let (operation, pool) = (operation?, &self.frontend.memory.dynamodb_responses);
-        if self.availability.is_cut_off() {
+        if self.availability.is_unable() {
             return Err(TableError::Unavailable.into());
         }
         let (user, region) = authenticate(&self.frontend, parts, &text, operation.name).await?;

@@ -34,7 +34,7 @@ pub(super) async fn findings(files: &Files, asked: Examination<'_>) -> Vec<Findi
 }
 
 async fn add_details(files: &Files, node: &Access, bucket: &mut BucketFacts) -> Result<(), Error> {
-    files.require_majority()?;
+    files.require_able()?;
     let document = files.document(node, &bucket.name, Document::Lifecycle).await?;
     let Lifecycle(mut rules) = Lifecycle::decode(document.as_deref().unwrap_or(b"[]"))?;
     rules.retain(|it| it.is_enabled);

@@ -186,7 +186,7 @@ impl LockService {
                 Ok(granted)
             }
             () = closing.wait() => Err(stopped_in_wait(claimed.guard.withdraw().await)),
-            () = self.until_cut_off() => {
+            () = self.until_unable() => {
                 // The client may ask another member, and keep its place. A late withdrawal could end its grant.
                 claimed.guard.disarm();
                 Err(Error::TimeoutConnectionLost.into())
@@ -195,10 +195,12 @@ impl LockService {
     }
 
     /// Waits until this member cannot learn of a grant. A team's key space may have a leader without the cluster's majority.
-    async fn until_cut_off(&self) {
+    async fn until_unable(&self) {
         loop {
-            self.base.access.environment().availability.until_cut_off().await;
-            if self.base.leadership().leader.is_none() {
+            let availability = &self.base.access.environment().availability;
+            availability.until_unable().await;
+            let is_stalled = availability.inability() == Some(synod_access::Inability::DiskStalled);
+            if is_stalled || self.base.leadership().leader.is_none() {
                 return;
             }
             sleep(self.base.limits.leaderless_grace).await;

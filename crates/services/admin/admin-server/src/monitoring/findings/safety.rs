@@ -3,6 +3,7 @@
 use super::super::observation::{Observation, ObservedMember};
 use super::groups::is_of_team;
 use super::{Finding, list};
+use synod_access::{CATCHING_UP, NOT_CATCHING_UP, catch_up_subject};
 use synod_catalog::{Copies, Gap, REPLICAS, Verdict};
 use synod_consensus::{GroupId, StoreId};
 
@@ -26,10 +27,25 @@ fn incomplete(
     let reasons = cluster.explain_gaps(&gaps.collect::<Vec<_>>(), true);
     let name = member.name();
     let text = format!("Member {name} is not complete: {}.", reasons.join("; "));
-    let remedy = "It catches up by itself. Until then, stop or replace no other member.";
+    let is_reported = |kind| is_reported_behind(cluster, member, kind);
+    let remedy = if is_reported(CATCHING_UP) && !is_reported(NOT_CATCHING_UP) {
+        "It catches up by itself. Until then, stop or replace no other member."
+    } else {
+        "Stop or replace no other member until it is complete."
+    };
     let finding = Finding::new("member-incomplete", &name, text);
     let finding = finding.remedy(remedy, &["member", "check", &name]).on(name);
     (!reasons.is_empty()).then_some(finding)
+}
+
+/// Whether a leader reports a problem of this kind about a replica of `member`.
+fn is_reported_behind(cluster: &Observation, member: &ObservedMember, kind: &str) -> bool {
+    let is_about_member = |subject: &str| {
+        let mut groups = cluster.groups.iter().map(|group| GroupId(group.id));
+        groups.any(|group| subject == catch_up_subject(StoreId(member.id()), group))
+    };
+    let mut problems = cluster.reports().flat_map(|(_, state)| &state.problems);
+    problems.any(|problem| problem.kind == kind && is_about_member(&problem.subject))
 }
 
 /// Whether no other finding tells of a gap. An older release is no finding, so that health can pace an upgrade.

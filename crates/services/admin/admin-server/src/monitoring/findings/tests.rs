@@ -214,6 +214,25 @@ fn a_member_that_starts_lags_or_copies_is_named() {
 }
 
 #[test]
+fn a_member_is_said_to_catch_up_only_while_its_gap_shrinks() {
+    let mut cluster = healthy();
+    cluster.replica(2, ORDERS).committed = 1_000_000;
+    cluster.committed = cluster.highest_commit_indexes();
+    let mut promises_after = |kind: &str, follower| {
+        let group = synod_consensus::GroupId(cluster.groups[ORDERS].id);
+        let subject = synod_access::catch_up_subject(StoreId(follower), group);
+        let problem = ProblemReport { kind: kind.into(), subject, ..Default::default() };
+        cluster.state(2).problems.push(problem);
+        let findings = find(&cluster).into_iter();
+        let mut incomplete = findings.filter(|finding| finding.kind == "member-incomplete");
+        incomplete.any(|finding| finding.remedy.contains("catches up by itself"))
+    };
+    assert!(!promises_after(synod_access::CATCHING_UP, 1), "that member is complete");
+    assert!(promises_after(synod_access::CATCHING_UP, 3));
+    assert!(!promises_after(synod_access::NOT_CATCHING_UP, 3));
+}
+
+#[test]
 fn the_store_of_an_older_release_is_judged_by_its_note() {
     let mut cluster = healthy();
     cluster.add_chunks();
