@@ -13,7 +13,8 @@ use synod_catalog::ServiceGroups;
 use synod_consensus::GroupId;
 use synod_pacer::Pacer;
 use synod_storage::{
-    Engine, EngineDirectory, EngineError, LsmEngine, LsmOptions, MemoryEngine, Space,
+    Engine, EngineDirectory, EngineError, LsmEngine, LsmOptions, MemoryEngine, OpenEngineError,
+    Space,
 };
 
 /// The groups of every cluster. They share an engine.
@@ -112,9 +113,12 @@ impl State {
 
 impl Engines {
     /// Opens the engine of the groups of every cluster. All engines share the caches of `options`.
-    pub fn open(root: &Path, options: LsmOptions, pacer: Pacer) -> Result<Self, EngineError> {
+    pub fn open(root: &Path, options: LsmOptions, pacer: Pacer) -> Result<Self, OpenEngineError> {
         let engines = Self { root: root.to_owned(), options, pacer, state: Mutex::default() };
-        engines.of(GroupId::DEFAULT)?;
+        if let Err(error) = engines.of(GroupId::DEFAULT) {
+            let is_damage = engines.damage_of(GroupId::DEFAULT).is_some();
+            return Err(OpenEngineError { error, is_damage });
+        }
         Ok(engines)
     }
 

@@ -86,7 +86,10 @@ fn open_engines(
     let options = LsmOptions::new(config.tuning.cache_bytes, config.engine_open_files);
     let pacer = Pacer::new(config.pacing);
     let engines = Engines::open(&config.data_directory, options.compressed(compression), pacer);
-    engines.map(Arc::new).map_err(StartErrorCause::Engine)
+    engines.map(Arc::new).map_err(|failure| match failure.is_damage {
+        true => StartErrorCause::EngineDamaged(failure.error),
+        false => StartErrorCause::Engine(failure.error),
+    })
 }
 
 /// Writes the first record of each group of every cluster into the log, once in a store's life. Later

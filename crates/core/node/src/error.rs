@@ -60,6 +60,8 @@ pub enum StartErrorCause {
     LogLost(GroupId),
     /// The engine cannot be opened.
     Engine(EngineError),
+    /// A file of the engine is damaged or missing.
+    EngineDamaged(EngineError),
     /// The engine lacks entries that the log has already compacted.
     EngineLost {
         /// The group.
@@ -106,7 +108,7 @@ impl StartError {
             Cause::Identity(error) => matches!(error, IdentityError::Io { .. }),
             Cause::Log(error) => matches!(error, OpenError::Io { .. }),
             Cause::Bootstrap(_) | Cause::CannotJoin(_) | Cause::LogLost(_) => false,
-            Cause::EngineLost { .. } | Cause::Unreadable(_) => false,
+            Cause::EngineDamaged(_) | Cause::EngineLost { .. } | Cause::Unreadable(_) => false,
             Cause::NothingToContinue | Cause::MajorityAnswers(_) => false,
             Cause::KeySpaceElsewhere(_) | Cause::KeySpaceShared(_) => false,
             Cause::ServiceWouldBeLost(_) | Cause::ChunksWouldBeFreed => false,
@@ -207,7 +209,9 @@ impl fmt::Display for StartError {
                  what this store promised to others, so it must not continue under its name, not \
                  even from an older copy. Leave it stopped: a majority goes on without it"
             ),
-            Cause::Engine(error) => write!(f, "the data directory {directory}: {error}"),
+            Cause::Engine(error) | Cause::EngineDamaged(error) => {
+                write!(f, "the data directory {directory}: {error}")
+            }
             Cause::EngineLost { group, engine, log } => write!(
                 f,
                 "the data directory {directory} has lost part of its state: group {group}'s log \

@@ -132,7 +132,7 @@ impl FirstMember {
         let (mut log, _) = Log::open(Arc::clone(&disk), LOG_DIRECTORY, options, log_identity)
             .map_err(|error| RestoreError::Log(error.to_string()))?;
         let engines = Engines::open(&self.data_directory, LsmOptions::default(), Pacer::default())
-            .map_err(RestoreError::engine)?;
+            .map_err(|failure| RestoreError::engine(failure.error))?;
         if bootstrap.cluster_version >= ClusterVersion::V3 {
             engines.allow_blobs();
         }

@@ -154,7 +154,7 @@ impl DetachedState {
         RestoredState { records, applied }: RestoredState<impl Iterator<Item = RestoredRecord<E>>>,
     ) -> Result<Self, RestoreError> {
         let engines = Engines::open(directory, LsmOptions::default(), Pacer::default())
-            .map_err(RestoreError::engine)?;
+            .map_err(|failure| RestoreError::engine(failure.error))?;
         engines.allow_blobs();
         engines.allow_extents();
         let group = GroupId::FIRST_CREATED;
