@@ -108,8 +108,8 @@ def test_each_kind_of_file(run: Run, damage: Callable[[pathlib.Path], None]) -> 
             damage(cluster.directory / VICTIM / path)
             for name in cluster.members:
                 cluster.launch(name, cluster.synod)
-            run.say(f"{path}: ...")
-            run.say(f"{path}: {eventually(lambda: serves_or_has_stopped(cluster))}")
+            run.say(f"{damage.__name__} {path}")
+            run.say(f"  the member {eventually(lambda: serves_or_has_stopped(cluster))}")
             cluster.await_ready("n1", "n2")
             cluster.kill(*cluster.members)
             cluster.wipe(*cluster.members)

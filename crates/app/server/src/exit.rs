@@ -20,6 +20,7 @@ pub fn of_start_error(error: &StartError) -> Exit {
         | StartErrorCause::Identity(IdentityError::DataWithoutIdentity)
         | StartErrorCause::Log(_)
         | StartErrorCause::LogLost(_)
+        | StartErrorCause::LogShort { .. }
         | StartErrorCause::EngineDamaged(_)
         | StartErrorCause::EngineLost { .. }
         | StartErrorCause::Unreadable(_)

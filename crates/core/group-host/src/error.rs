@@ -19,6 +19,15 @@ pub enum HostError {
         /// The entry after which the log begins.
         log: LogIndex,
     },
+    /// The log lacks entries that the engine has applied.
+    LogShort {
+        /// The group.
+        group: GroupId,
+        /// The last entry that the engine's state contains.
+        engine: LogIndex,
+        /// The last entry of the log.
+        log: LogIndex,
+    },
     /// The group's state cannot be continued.
     State(Fatal),
     /// The node is stopping.

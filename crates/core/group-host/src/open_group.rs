@@ -41,6 +41,10 @@ impl OpenGroup {
             Err(error) => (true, stand_in(config, engines, group, &log, error)?),
         };
         let applied = key_space.applied();
+        let last = log.entries.last().map_or(log.snapshot.index, |entry| entry.index);
+        if applied > last {
+            return Err(HostError::LogShort { group, engine: applied, log: last });
+        }
         let recording = config.journal.as_deref();
         let recording = recording.map(|at| Recording::begin(at, config.incarnation, group));
         let recording = recording.transpose().map_err(HostError::Recording)?;

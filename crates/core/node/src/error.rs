@@ -58,6 +58,15 @@ pub enum StartErrorCause {
     LogWrite(LogError),
     /// The log lacks a group that the directory had: it was lost.
     LogLost(GroupId),
+    /// The log lacks entries that the engine has applied: it has lost its end.
+    LogShort {
+        /// The group.
+        group: GroupId,
+        /// The last entry that the engine's state contains.
+        engine: LogIndex,
+        /// The last entry of the log.
+        log: LogIndex,
+    },
     /// The engine cannot be opened.
     Engine(EngineError),
     /// A file of the engine is damaged or missing.
@@ -88,6 +97,7 @@ impl From<HostError> for StartErrorCause {
         match error {
             HostError::Engine(error) => Self::Engine(error),
             HostError::EngineLost { group, engine, log } => Self::EngineLost { group, engine, log },
+            HostError::LogShort { group, engine, log } => Self::LogShort { group, engine, log },
             HostError::State(fatal) => Self::State(fatal),
             HostError::Stopped => Self::Stopped,
             HostError::Recording(error) => Self::Recording(error),
@@ -112,7 +122,7 @@ impl StartError {
             Cause::NothingToContinue | Cause::MajorityAnswers(_) => false,
             Cause::KeySpaceElsewhere(_) | Cause::KeySpaceShared(_) => false,
             Cause::ServiceWouldBeLost(_) | Cause::ChunksWouldBeFreed => false,
-            Cause::NoMessagesToContinue => false,
+            Cause::NoMessagesToContinue | Cause::LogShort { .. } => false,
             Cause::KeySpacesWouldBeLost(_) | Cause::State(_) | Cause::Stopped => false,
         }
     }
@@ -208,6 +218,12 @@ impl fmt::Display for StartError {
                 "the data directory {directory} has lost the log of group {group}, and with it \
                  what this store promised to others, so it must not continue under its name, not \
                  even from an older copy. Leave it stopped: a majority goes on without it"
+            ),
+            Cause::LogShort { group, engine, log } => write!(
+                f,
+                "the data directory {directory} has lost the end of its log: that of group {group} \
+                 ends at entry {log}, but the engine has applied entry {engine}. The store may have \
+                 forgotten what it promised to others, so replace this member"
             ),
             Cause::Engine(error) | Cause::EngineDamaged(error) => {
                 write!(f, "the data directory {directory}: {error}")
