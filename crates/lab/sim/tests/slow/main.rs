@@ -12,6 +12,9 @@ mod locks;
 mod log_reads;
 mod orders;
 mod recovery;
+#[path = "../common/seed_search.rs"]
+mod seed_search;
+mod seeds;
 mod transactions;
 mod tree;
 mod users;

@@ -4,8 +4,10 @@
 #![allow(clippy::disallowed_macros, reason = "how much the runs did is worth reading")]
 
 use crate::budget;
+use std::time::Duration;
 use synod_consensus::Protocol;
-use synod_sim::{Counters, Scenario, run};
+use synod_sim::{Counters, InjectedFault, Scenario, run};
+use synod_transaction::TransactionFault;
 
 /// Factor by which the faults last longer when a run is repeated because it committed too little.
 /// On three stores, about one run in ten does.
@@ -84,6 +86,21 @@ fn the_same_seed_twice_gives_the_same_trace() {
             let first = run(Scenario::transactional(seed, protocol, 3));
             let second = run(Scenario::transactional(seed, protocol, 3));
             assert_eq!(first, second, "seed {seed} of {protocol}");
+        }
+    }
+}
+
+/// Time decides when a transaction ends, but never its outcome.
+#[test]
+fn taking_every_lock_for_expired_breaks_nothing() {
+    for protocol in [Protocol::Raft, Protocol::Paxos] {
+        for seed in 0..budget(10, 30) {
+            let injected_fault = InjectedFault::Transaction(TransactionFault::ExpireAtOnce);
+            let scenario = Scenario::transactional(seed, protocol, 3);
+            // Hasty resolvers compete for the ballots of three-phase commits, which costs time.
+            let lease_assumed = Duration::from_secs(10);
+            let report = run(Scenario { injected_fault, lease_assumed, ..scenario });
+            assert_eq!(report.violation, None, "seed {seed} of {protocol}");
         }
     }
 }

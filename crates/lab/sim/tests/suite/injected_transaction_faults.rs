@@ -2,8 +2,8 @@
 //! its budget of seeds, and every check of transactions is shown to fail.
 #![allow(clippy::disallowed_macros, reason = "the seed that caught a bug is worth reading")]
 
+use crate::seeds_from;
 use crate::transaction_costs::{at_rest, key_spaces};
-use crate::{budget, seeds_from};
 use std::time::Duration;
 use synod_consensus::Protocol;
 use synod_mvcc::KeySpaceFault;
@@ -124,21 +124,6 @@ fn a_change_of_rights_that_leaves_commits_open_is_caught() {
 #[test]
 fn a_backup_without_a_pause_is_caught() {
     assert_eq!(violated_in_setup(SetupFault::BackUpWithoutPause, 0), Property::Backup);
-}
-
-/// Time decides when a transaction ends, but never its outcome.
-#[test]
-fn taking_every_lock_for_expired_breaks_nothing() {
-    for protocol in [Protocol::Raft, Protocol::Paxos] {
-        for seed in 0..budget(10, 30) {
-            let injected_fault = InjectedFault::Transaction(TransactionFault::ExpireAtOnce);
-            let scenario = Scenario::transactional(seed, protocol, 3);
-            // Hasty resolvers compete for the ballots of three-phase commits, which costs time.
-            let lease_assumed = Duration::from_secs(10);
-            let report = run(Scenario { injected_fault, lease_assumed, ..scenario });
-            assert_eq!(report.violation, None, "seed {seed} of {protocol}");
-        }
-    }
 }
 
 #[test]

@@ -9,6 +9,8 @@ mod determinism;
 mod files;
 mod injected_transaction_faults;
 mod regressions;
+#[path = "../common/seed_search.rs"]
+mod seed_search;
 mod seeds;
 mod streams;
 mod tables;
