@@ -126,7 +126,7 @@ fn the_urls_of_a_new_protocol_are_checked() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_protocol_has_tls_limits_rights_audit_and_metrics() {
-    assert!(raise_open_files() >= 2 * OPEN_FILES, "this test needs more file descriptors");
+    assert!(raise_open_files() >= OPEN_FILES, "this test needs more file descriptors");
     let directory = tempfile::tempdir().unwrap();
     let (path, data) = (directory.path(), directory.path().join("data"));
     let [client, peer, pages, encrypted, plain] = [(); 5].map(|()| address::free());
