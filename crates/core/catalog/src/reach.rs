@@ -30,8 +30,8 @@ impl Reach {
         self.0.get(&member).is_some_and(|unreached| unreached.contains(&other))
     }
 
-    /// How many of `members` live, and have certainly lost their link to `store`: both ends say so. The last report of a
-    /// member that has died names nobody.
+    /// How many of `members` have lost their link to `store`, according to the reports of both ends. A member that has
+    /// crashed does not count, because it never reported the loss.
     #[must_use]
     pub fn cut_links(&self, store: StoreId, members: &BTreeSet<StoreId>) -> usize {
         let is_cut = |other: &&StoreId| self.misses(store, **other) && self.misses(**other, store);

@@ -26,8 +26,9 @@ pub(crate) struct Session {
     pub(crate) active_at: Instant,
     /// The last applied entry when the view was requested. The view has at least that.
     applied: LogIndex,
-    /// The number and the size of the chunks that were sent, without repetitions.
+    /// How many chunks were sent. A chunk that was sent again counts once.
     sent_chunks: u64,
+    /// The total size of those chunks.
     pub(crate) sent_bytes: u64,
 }
 
