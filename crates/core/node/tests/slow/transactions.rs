@@ -276,6 +276,8 @@ async fn a_change_of_rights_returns_after_the_commits_that_were_prepared_before_
     abandon(&handle, checked("decided"), DiesBefore::Resolve).await;
     let decision = abandon(&handle, checked("undecided"), DiesBefore::Decide).await;
     with_timeout(port.change_accounts(Change::Found { password }, Caller::Node)).await.unwrap();
+    // The leader has ended them, and this node may be a follower. Catching up resolves nothing.
+    until_hosted(&nodes["b"], SECOND).await;
     let keys = state(&nodes["b"], SECOND).range(&Range::of(KeyRange::all()));
     let keys = keys.expect("no intent is left").keys;
     assert_eq!(keys.into_iter().map(|it| it.key).collect::<Vec<_>>(), ["decided"]);
