@@ -61,11 +61,16 @@ pub enum ClusterVersion {
     /// - The built-in CAs and their tokens in group 0.
     /// - Tables, with their groups, records and rights, and the requests over `Service::TABLES`.
     V4 = 4,
+    /// - Peers must speak version 5 of the peer protocol, which keeps older releases out.
+    /// - The comparison of replicas (`comparison.rs`): `Command::Checkpoint`, state records with a digest, the requests over
+    ///   `Service::COMPARISON`, and the records of quarantined members.
+    /// - Writes go on without a member whose disk is full (`free_space/suspension.rs`).
+    V5 = 5,
 }
 
 impl ClusterVersion {
     /// The newest version that this release supports.
-    pub const NEWEST: Self = Self::V4;
+    pub const NEWEST: Self = Self::V5;
 
     /// The version's number, as it is stored and shown.
     #[must_use]
@@ -81,6 +86,7 @@ impl ClusterVersion {
             2 => Some(Self::V2),
             3 => Some(Self::V3),
             4 => Some(Self::V4),
+            5 => Some(Self::V5),
             _ => None,
         }
     }
@@ -91,7 +97,8 @@ impl ClusterVersion {
             0 | 1 => Self::V1,
             2 => Self::V2,
             3 => Self::V3,
-            _ => Self::V4,
+            4 => Self::V4,
+            _ => Self::V5,
         }
     }
 
@@ -102,6 +109,7 @@ impl ClusterVersion {
             Self::V2 => 2,
             Self::V3 => 3,
             Self::V4 => 4,
+            Self::V5 => 5,
         }
     }
 }
