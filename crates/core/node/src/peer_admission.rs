@@ -172,7 +172,9 @@ impl LocalPeer for PeerAdmission {
 
     fn refused_by(&self, name: &str, refusal: &Refusal) {
         self.bootstrap().refused_by(name, refusal);
-        self.note_answer(name);
+        if !refusal.is_transient() {
+            self.note_answer(name);
+        }
         self.shared.progressed.notify_one();
     }
 

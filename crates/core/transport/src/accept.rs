@@ -12,7 +12,7 @@ use crate::{Frame, FrameKind, Hello, InboundStream, LocalPeer, Refusal, Service}
 use bytes::Bytes;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use synod_consensus::StoreId;
 use synod_tls::{Certificate, Stream, WriteHalf};
 use tokio::net::{TcpListener, TcpStream};
@@ -111,6 +111,9 @@ async fn admit<L: LocalPeer>(
 ) -> Result<Proof, Refusal> {
     shared.check_version(hello.version)?;
     let proof = peer_certificate::check(shared, certificate, hello).await?;
+    if !hello.joining {
+        shared.clones().check(hello, Instant::now())?;
+    }
     shared.local.admit(None, hello)?;
     Ok(proof)
 }

@@ -78,11 +78,17 @@ async fn run<L: LocalPeer>(
     peer.outbox.open();
     shared.add_route(hello.store, &peer.outbox);
     let (link, pings) = (shared.links.to(hello.store), Pings::default());
+    shared.clones().connected(&peer.name, &hello);
+    let on_pong = || {
+        pings.answered(&link);
+        shared.clones().pong(&peer.name);
+    };
     let ended = tokio::select! {
         ended = write_frames(peer, write_half, &shared.links, &link, &pings) => ended,
-        ended = read_pongs(shared, incoming, hello.version, || pings.answered(&link)) => ended,
+        ended = read_pongs(shared, incoming, hello.version, on_pong) => ended,
         _ = hello_changes.changed() => Disconnect::HelloChanged,
     };
+    shared.clones().disconnected(&peer.name);
     shared.remove_route(hello.store, &peer.outbox);
     peer.outbox.close();
     link.disconnections.add(1);
@@ -186,6 +192,7 @@ fn check_hello<L: LocalPeer>(
     if !peer.name.is_empty() && hello.name != peer.name {
         return Err(Refusal::misrouted(&peer.name, &hello.name));
     }
+    shared.clones().check(hello, std::time::Instant::now())?;
     shared.local.admit(Some(&peer.name), hello)
 }
 

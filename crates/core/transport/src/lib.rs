@@ -28,6 +28,7 @@
 
 mod accept;
 mod backoff;
+mod clones;
 mod dial;
 mod frame;
 mod hello;

@@ -39,7 +39,7 @@ pub enum RefusalCode {
     OldIncarnation,
     /// The peer has the receiver's own store id: a data directory was copied.
     SameStore,
-    /// The other node is joining a cluster and cannot prove it yet. Try again.
+    /// The other node is joining a cluster and cannot prove it yet, or its last start is still connected. Try again.
     Joining,
     /// The node does not offer the requested service.
     UnknownService,
@@ -331,7 +331,23 @@ impl Refusal {
             "node {name} (store {store}) says this is its start number {presented}, but start \
              number {seen} was seen already: its disk is a copy or was restored from a backup. Such \
              a disk has forgotten what it promised: empty it, and replace the member: `synod member \
-             replace {name}`"
+             replace {name}`. If the original disk still exists, use that instead"
+        );
+        Self::new(RefusalCode::OldIncarnation, text)
+    }
+
+    /// An earlier start of the peer `name` is still connected.
+    pub(crate) fn still_connected(name: &str) -> Self {
+        let text = format!("an earlier start of node {name} is still connected; try again");
+        Self::new(RefusalCode::Joining, text)
+    }
+
+    /// The peer `name` has run beside an earlier start of its store.
+    pub(crate) fn cloned(name: &str, store: StoreId) -> Self {
+        let text = format!(
+            "this is a clone of node {name} (store {store}): it was started while the original ran. The \
+             original is not affected. Empty the data directory of the clone; to make its machine a member, \
+             add one with another name"
         );
         Self::new(RefusalCode::OldIncarnation, text)
     }
@@ -364,7 +380,7 @@ impl Refusal {
         let text = format!(
             "the data of node {name} (store {store}) is that of a copy: its start number {incarnation} \
              was another one. Such a disk has forgotten what it promised: empty it, and replace the \
-             member: `synod member replace {name}`"
+             member: `synod member replace {name}`. If the original disk still exists, use that instead"
         );
         Self::new(RefusalCode::OldIncarnation, text)
     }

@@ -1,6 +1,7 @@
 //! The transport: the set of peers, and the routes to them.
 
 use crate::accept::accept_all;
+use crate::clones::Clones;
 use crate::dial::keep_connected;
 use crate::limits::{FRAME_BODY_BYTES_MAX, INBOUND_STREAMS_MAX, LOST_AFTER};
 use crate::links::{LinkMetrics, Links};
@@ -98,6 +99,7 @@ pub(crate) struct Shared<L> {
     pub(crate) tls: Option<PeerTls>,
     pub(crate) reports: Reports,
     pub(crate) links: Links,
+    clones: Mutex<Clones>,
     pub(crate) hello_changes: watch::Sender<u64>,
     routes: RwLock<BTreeMap<StoreId, Arc<Outbox>>>,
     /// Notified after every change of `routes`.
@@ -110,6 +112,10 @@ pub(crate) struct Shared<L> {
 }
 
 impl<L> Shared<L> {
+    pub(crate) fn clones(&self) -> MutexGuard<'_, Clones> {
+        self.clones.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     pub(crate) fn add_route(&self, store: StoreId, outbox: &Arc<Outbox>) {
         let mut routes = self.routes.write().unwrap_or_else(PoisonError::into_inner);
         routes.insert(store, Arc::clone(outbox));
@@ -219,6 +225,7 @@ impl<L: LocalPeer> Transport<L> {
             local,
             tls,
             reports: Reports::default(),
+            clones: Mutex::default(),
             links: Links::default(),
             hello_changes: watch::Sender::new(0),
             routes: RwLock::default(),
@@ -252,6 +259,7 @@ impl<L: LocalPeer> Transport<L> {
             if !stays {
                 task.abort();
                 self.shared.remove_routes_to(&peer.outbox);
+                self.shared.clones().disconnected(name);
             }
             stays
         });
