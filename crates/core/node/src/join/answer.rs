@@ -77,8 +77,11 @@ impl NodeHandle {
                     Place::Taken(store) => return Ok(self.joined(store)),
                     Place::None(text) => return Ok(JoinAnswer::Refused(text)),
                 };
-            let claim =
+            let mut claim =
                 PutIfUnchanged::default().and_put(MemberRecord::key(store), record.encode());
+            if let Some((unused, removal)) = unused_reservation(&roster, &request.name, store) {
+                claim = claim.and_put(MemberRecord::key(unused), removal.encode());
+            }
             if self.write_member(seen, claim).await? {
                 info!(name = %request.name, %store, "a new member joins");
                 return Ok(self.joined(store));
@@ -143,6 +146,28 @@ fn place_of(roster: &Roster, request: &JoinRequest, granted: Option<(StoreId, Gr
              correct --initial-advertise-peer-urls"
         )),
     }
+}
+
+/// `synod member replace` reserves an id at the old address. If the member `name` returns at another one, as `joining`, this
+/// returns that id, and the record that removes it.
+fn unused_reservation(
+    roster: &Roster,
+    name: &str,
+    joining: StoreId,
+) -> Option<(StoreId, MemberRecord)> {
+    let is_old_address = |urls: &[String]| {
+        roster.removed.values().any(|old| old.name == name && old.peer_urls == urls)
+    };
+    let mut expected =
+        roster.members.iter().filter(|(store, member)| **store != joining && !member.has_joined());
+    let (store, member) = expected.find(|(_, member)| is_old_address(&member.node.peer_urls))?;
+    let removal = MemberRecord {
+        state: MemberState::Removed,
+        learner: member.learner,
+        name: String::new(),
+        peer_urls: member.node.peer_urls.clone(),
+    };
+    Some((*store, removal))
 }
 
 /// Whether no further member than `store` may vote.

@@ -9,7 +9,7 @@ pub(crate) mod transactions;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::net::TcpListener;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use synod_access::{Backend, Context, Failure};
 use synod_consensus::{GroupId, Protocol};
@@ -180,4 +180,10 @@ pub(crate) fn get_stale(node: &Node, key: &str) -> Option<String> {
     let range = Range::of(KeyRange::single(Bytes::from(key.to_owned())));
     let reply = node.handle().reader(&Context::new(GROUP)).unwrap().range(&range).unwrap();
     reply.keys.first().map(|found| String::from_utf8(found.value.to_vec()).unwrap())
+}
+
+/// Copies a file or a folder to a path that does not exist.
+pub(crate) fn copy(from: &Path, to: &Path) {
+    let copied = std::process::Command::new("cp").arg("-a").args([from, to]).status();
+    assert!(copied.unwrap().success());
 }

@@ -2,7 +2,9 @@
 
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
-use crate::common::{TEST_TIMEOUT, TestEnv, get, get_stale, put, until_done, with_timeout};
+use crate::common::{
+    TEST_TIMEOUT, TestEnv, copy, get, get_stale, put, until, until_done, with_timeout,
+};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use synod_access::{
@@ -333,4 +335,63 @@ async fn a_node_joins_with_a_token_and_the_address_of_one_member() {
     let b = env.start_with(config(&token)).await.unwrap();
     put(&b, "key", "again").await;
     stop_all([a, b]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replacement_at_a_new_address_leaves_no_other_member_expected() {
+    let mut env = TestEnv::new(&["a", "b", "c"], Protocol::Raft);
+    let mut nodes = env.start_all(|_| {}).await;
+    put(&nodes["c"], "key", "value").await;
+    remove(&nodes["a"], nodes["c"].handle().store()).await;
+    nodes.remove("c").unwrap().stop().await;
+    std::fs::remove_dir_all(env.data("c")).unwrap();
+    add(&nodes["a"], &env, "c", false).await;
+    env.add("d");
+    let unrelated = add(&nodes["a"], &env, "d", true).await;
+    env.close("d");
+
+    env.add("c");
+    add(&nodes["a"], &env, "c", false).await;
+    nodes.insert("c".into(), env.start_with(newcomer(&env, "c")).await.unwrap());
+    let handle = nodes["a"].handle();
+    until_done(|| handle.linearize(&META)).await;
+    let expected = handle.members(&META).into_iter().filter(|member| member.name.is_empty());
+    assert_eq!(expected.map(|member| member.id).collect::<Vec<_>>(), [unrelated.0]);
+    assert_eq!(get(&nodes["c"], "key").await.as_deref(), Some("value"));
+    stop_all(nodes.into_values()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_clone_stops_and_its_original_can_start_again() {
+    let mut env = TestEnv::new(&["a", "b", "c"], Protocol::Raft);
+    let mut nodes = env.start_all(|_| {}).await;
+    put(&nodes["c"], "key", "before").await;
+    nodes.remove("c").unwrap().stop().await;
+    copy(&env.data("c"), &env.data("clone"));
+    let original = env.start("c").await.unwrap();
+    // The files of a running node change while they are copied. Only this one tells when the copy was made.
+    std::fs::copy(env.data("c").join("IDENTITY"), env.data("clone").join("IDENTITY")).unwrap();
+    for node in nodes.values() {
+        until(|| {
+            node.handle().overview().unwrap().members.iter().all(|member| member.is_connected)
+        })
+        .await;
+    }
+
+    let config = env.config("c");
+    env.add("clone");
+    let cloned = NodeConfig {
+        data_directory: env.data("clone"),
+        peer_urls: vec![env.url("clone").into()],
+        ..config.clone()
+    };
+    let clone = Node::start(cloned, vec![env.listener("clone")]).await.unwrap();
+    let reason = with_timeout(clone.handle().stopped()).await;
+    assert!(reason.to_string().contains("a clone of node c"), "{reason}");
+    put(&original, "key", "after").await;
+    stop_all([clone, original]).await;
+
+    nodes.insert("c".into(), env.start_with(config).await.unwrap());
+    assert_eq!(get(&nodes["c"], "key").await.as_deref(), Some("after"));
+    stop_all(nodes.into_values()).await;
 }
