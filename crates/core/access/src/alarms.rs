@@ -129,6 +129,7 @@ pub fn adds_data(command: &Command) -> bool {
         | Command::LeaseRevoke { .. }
         | Command::LeaseExpire { .. }
         | Command::LessorEpoch { .. }
+        | Command::Checkpoint { .. }
         | Command::RequireRights { .. } => false,
     }
 }

@@ -37,6 +37,7 @@ pub(crate) mod command_tag {
     pub(crate) const IMPORT_TREE: u8 = 19;
     pub(crate) const TRANSACTION: u8 = 20;
     pub(crate) const PARTITIONS: u8 = 21;
+    pub(crate) const CHECKPOINT: u8 = 22;
 }
 
 /// The kinds of operations in a transaction.

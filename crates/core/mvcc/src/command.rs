@@ -87,6 +87,12 @@ pub enum Command {
     ImportTree(Vec<Import>),
     /// Change partitions of topics.
     Partitions(PartitionCommand),
+    /// Mark a position at which replicas are compared. The first one begins the
+    /// [digest of the history](crate::Reader::history_digest).
+    Checkpoint {
+        /// Tells a host which of its comparisons waits for this entry.
+        id: u64,
+    },
 }
 
 impl Command {
@@ -99,7 +105,7 @@ impl Command {
             | Self::Txn(_)
             | Self::Compact { .. }
             | Self::Partitions(_) => true,
-            Self::RequireRights { .. } => false,
+            Self::RequireRights { .. } | Self::Checkpoint { .. } => false,
             leases::commands!() => leases::is_of_clients(self),
             Self::Transaction(command) => command.part().is_some(),
             znodes::commands!() => znodes::is_of_clients(self),

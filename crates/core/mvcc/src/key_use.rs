@@ -31,7 +31,7 @@ impl Command {
             Self::Delete(delete) => delete.each_use(visit),
             Self::Txn(txn) => txn.each_use(visit),
             Self::Compact { .. } => visit(KeyUse::Compact),
-            Self::RequireRights { .. } => Ok(()),
+            Self::RequireRights { .. } | Self::Checkpoint { .. } => Ok(()),
             // Rights to topics are checked by name. As keys go, only administrators may do this.
             Self::Partitions(_) => visit(KeyUse::Compact),
             leases::commands!() => leases::each_use(self, visit),

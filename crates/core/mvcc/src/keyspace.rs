@@ -154,6 +154,12 @@ impl KeySpace {
         self.state.applied
     }
 
+    /// See [`Reader::history_digest`].
+    #[must_use]
+    pub fn history_digest(&self) -> Option<u64> {
+        self.state.history_digest
+    }
+
     /// The current state, readable by any thread.
     #[must_use]
     pub fn reader(&self) -> Reader {
@@ -179,13 +185,13 @@ impl KeySpace {
         assert_eq!(entry.index, self.state.applied.next(), "entries are applied in order, once");
         match entry.kind {
             EntryKind::Noop | EntryKind::Membership => {
-                self.apply_nothing(entry.index)?;
+                self.apply_nothing(entry)?;
                 Ok(None)
             }
             EntryKind::Command => {
                 let (command, check) = Command::decode_checked(entry.payload.clone())
                     .map_err(|cause| Fatal::UnknownCommand { index: entry.index, cause })?;
-                self.apply_command(entry.index, &command, check).map(Some)
+                self.apply_command(entry, &command, check).map(Some)
             }
         }
     }

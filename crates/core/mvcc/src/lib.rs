@@ -116,7 +116,9 @@ pub use queue::{
     Behind, CachedQueue, Claim, ClaimQueue, ClaimStatus, LockName, Mode, PERMITS_MAX, QueueFault,
     Sequencer, SequencerError, SequencerStanding, Standing, Waiter, standing,
 };
-pub use read::{Cursor, EventAndPrevious, Keep, ReadError, ReadMeter, Reader, StateHash};
+pub use read::{
+    Cursor, EventAndPrevious, Keep, ReadError, ReadMeter, Reader, SliceHash, StateHash,
+};
 pub use reply::*;
 pub use rights::{KeySet, RightsCheck};
 pub use snapshot::{

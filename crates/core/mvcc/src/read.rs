@@ -15,7 +15,7 @@ pub(crate) use changes::last_change;
 pub(crate) use compare::{CompareSource, GoesOn, TakenBranch, choose_branches, holds};
 pub(crate) use events::{Collector, EventFilter, EventsRead, ReadBudget, kind_of};
 pub use events::{Cursor, EventAndPrevious};
-pub use hash::StateHash;
+pub use hash::{SliceHash, StateHash};
 pub(crate) use live::{newest_at, written_at};
 pub use meter::{Keep, ReadMeter};
 pub(crate) use select::{Selection, select};

@@ -51,6 +51,11 @@ pub enum Reply {
         /// The version that is required now.
         version: u64,
     },
+    /// To a checkpoint.
+    Checkpoint {
+        /// The id in the command.
+        id: u64,
+    },
     /// There is a tree.
     TreeFounded,
     /// To attachments: what became of each, with its session.

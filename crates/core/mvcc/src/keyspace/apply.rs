@@ -11,7 +11,8 @@ use crate::znodes::{self, TreeChanges};
 use crate::{
     Applied, Command, DeleteReply, Fatal, KeySpaceFault, Refusal, Reply, Revision, RightsCheck,
 };
-use synod_consensus::LogIndex;
+use synod_consensus::Entry;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// A refusal found while drafting, or a fatal error. A refused draft is dropped.
 pub(crate) type Outcome<T> = Result<T, ReadError>;
@@ -26,14 +27,14 @@ pub(crate) struct ServiceChanges {
 
 impl KeySpace {
     /// Applies an entry without a command, which only moves the applied index.
-    pub(super) fn apply_nothing(&mut self, index: LogIndex) -> Result<(), Fatal> {
+    pub(super) fn apply_nothing(&mut self, entry: &Entry) -> Result<(), Fatal> {
         let changes = self.draft().finish();
-        self.commit(index, changes, ServiceChanges::default())
+        self.commit(entry, changes, ServiceChanges::default())
     }
 
     pub(super) fn apply_command(
         &mut self,
-        index: LogIndex,
+        entry: &Entry,
         command: &Command,
         check: RightsCheck,
     ) -> Result<Applied, Fatal> {
@@ -49,7 +50,7 @@ impl KeySpace {
         };
         let changes = draft.finish();
         let marked = services.tree.take_marked();
-        self.commit(index, changes, services)?;
+        self.commit(entry, changes, services)?;
         self.tree.answer(command, &result, marked);
         Ok(Applied { revision: self.state.revision, result })
     }
@@ -75,6 +76,10 @@ impl KeySpace {
             }
             Command::Txn(txn) => self.txn(draft, txn).map(Reply::Txn),
             Command::Compact { revision } => self.compact(draft, *revision),
+            Command::Checkpoint { id } => {
+                draft.state_mut().history_digest.get_or_insert(0);
+                Ok(Reply::Checkpoint { id: *id })
+            }
             Command::RequireRights { version } => {
                 let state = draft.state_mut();
                 state.rights = state.rights.max(*version);
@@ -131,12 +136,14 @@ impl KeySpace {
     /// Writes everything in one batch, and only then updates the state in memory.
     fn commit(
         &mut self,
-        index: LogIndex,
+        entry: &Entry,
         changes: Changes,
         services: ServiceChanges,
     ) -> Result<(), Fatal> {
         let Changes { mut state, mut batch, keys, revisions, .. } = changes;
+        let index = entry.index;
         state.applied = index;
+        state.history_digest = state.history_digest.map(|digest| extend_digest(digest, entry));
         self.journal.note(index, &batch);
         batch.put_coalesced(self.layout.state(), state.encode());
         self.engine.write(batch)?;
@@ -157,4 +164,9 @@ impl KeySpace {
         self.batch_garbage.add(services.partitions.garbage);
         Ok(())
     }
+}
+
+/// The ballot stays out: in Multi-Paxos, replicas accept one entry under different ballots.
+fn extend_digest(digest: u64, entry: &Entry) -> u64 {
+    xxh3_64_with_seed(&entry.payload, digest)
 }

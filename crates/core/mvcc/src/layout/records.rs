@@ -16,6 +16,8 @@ pub(crate) const FORMAT_VERSION: u64 = 1;
 /// The same with required rights. Only a state that has some uses it, so the first release reads all
 /// others.
 const FORMAT_VERSION_WITH_RIGHTS: u64 = 2;
+/// The format with required rights and a digest of the history. Only a state that has applied a checkpoint uses it.
+const FORMAT_VERSION_WITH_DIGEST: u64 = 3;
 
 /// Reads the first byte of a record; an error unless it is the `known` form.
 pub(crate) fn check_form(
@@ -146,6 +148,8 @@ pub(crate) struct State {
     pub(crate) intents: u64,
     /// Clients' commands must have been checked with the rights of this version, or newer ones.
     pub(crate) rights: u64,
+    /// See [`crate::Reader::history_digest`].
+    pub(crate) history_digest: Option<u64>,
 }
 
 impl State {
@@ -160,18 +164,26 @@ impl State {
         grants: 0,
         intents: 0,
         rights: 0,
+        history_digest: None,
     };
 
     pub(crate) fn encode(&self) -> Bytes {
-        let mut writer = Writer::with_capacity(48);
-        let version = if self.rights == 0 { FORMAT_VERSION } else { FORMAT_VERSION_WITH_RIGHTS };
+        let mut writer = Writer::with_capacity(56);
+        let version = match self.history_digest {
+            Some(_) => FORMAT_VERSION_WITH_DIGEST,
+            None if self.rights > 0 => FORMAT_VERSION_WITH_RIGHTS,
+            None => FORMAT_VERSION,
+        };
         writer.varint(version).varint(self.applied.0).signed(self.revision.0);
         writer.signed(self.compact_revision.0).varint(self.lessor_epoch);
         let Origin { store, incarnation, sequence } = self.lessor_claimant;
         writer.u64(store.0).varint(incarnation).varint(sequence);
         writer.varint(self.grants).varint(self.intents);
-        if self.rights > 0 {
+        if version >= FORMAT_VERSION_WITH_RIGHTS {
             writer.varint(self.rights);
+        }
+        if let Some(digest) = self.history_digest {
+            writer.u64(digest);
         }
         writer.into_bytes()
     }
@@ -180,13 +192,15 @@ impl State {
         let mut reader = Reader::new(raw);
         let bad = |error: DecodeError| Fatal::corrupt(format!("the state record: {error}"));
         let found = reader.varint().map_err(bad)?;
-        if !(FORMAT_VERSION..=FORMAT_VERSION_WITH_RIGHTS).contains(&found) {
+        if !(FORMAT_VERSION..=FORMAT_VERSION_WITH_DIGEST).contains(&found) {
             return Err(Fatal::UnknownFormat { found });
         }
-        Self::decode_fields(reader, found == FORMAT_VERSION_WITH_RIGHTS).map_err(bad)
+        Self::decode_fields(reader, found).map_err(bad)
     }
 
-    fn decode_fields(mut reader: Reader, has_rights: bool) -> Result<Self, DecodeError> {
+    fn decode_fields(mut reader: Reader, version: u64) -> Result<Self, DecodeError> {
+        let has_rights = version >= FORMAT_VERSION_WITH_RIGHTS;
+        let has_digest = version >= FORMAT_VERSION_WITH_DIGEST;
         let state = Self {
             applied: LogIndex(reader.varint()?),
             revision: Revision(reader.signed()?),
@@ -200,6 +214,7 @@ impl State {
             grants: reader.varint()?,
             intents: reader.varint()?,
             rights: if has_rights { reader.varint()? } else { 0 },
+            history_digest: if has_digest { Some(reader.u64()?) } else { None },
         };
         reader.finish()?;
         Ok(state)
@@ -244,11 +259,13 @@ mod tests {
         assert_eq!(State::decode(state.encode()), Ok(state));
         let with_rights = State { rights: 300, ..state };
         assert_eq!(State::decode(with_rights.encode()), Ok(with_rights));
-        let formats = [state, with_rights].map(|state| state.encode()[0]);
-        assert_eq!(formats, [1, 2], "the first release reads what has no rights");
+        let with_digest = State { history_digest: Some(u64::MAX), ..state };
+        assert_eq!(State::decode(with_digest.encode()), Ok(with_digest));
+        let formats = [state, with_rights, with_digest].map(|state| state.encode()[0]);
+        assert_eq!(formats, [1, 2, 3], "the first release reads what has no rights");
         let mut later = state.encode().to_vec();
-        later[0] = 3;
-        assert_eq!(State::decode(later.into()), Err(Fatal::UnknownFormat { found: 3 }));
+        later[0] = 4;
+        assert_eq!(State::decode(later.into()), Err(Fatal::UnknownFormat { found: 4 }));
     }
 
     proptest! {

@@ -101,6 +101,8 @@ impl SnapshotState {
         // The new cluster numbers its rights anew, and no request to the old one can reach it.
         state.rights = 0;
         state.intents = 0;
+        // Its history begins here, and its version may be too old for a digest.
+        state.history_digest = None;
         Ok(Self(state))
     }
 }

@@ -135,6 +135,12 @@ fn checked_commands_are_written_as_documented() {
     assert_eq!(revoke.encode_checked(through).as_ref(), b"\x02\x03\x0a\x06\x0a");
 }
 
+#[test]
+fn a_checkpoint_is_written_as_documented() {
+    let checkpoint = Command::Checkpoint { id: 258 };
+    assert_eq!(checkpoint.encode().as_ref(), b"\x01\x16\x02\x01\0\0\0\0\0\0");
+}
+
 /// The commands of transactions over several groups, as `docs/format/command.md` has them.
 #[test]
 fn transactions_over_several_groups_are_written_as_documented() {

@@ -1,6 +1,7 @@
 //! Tests of the whole key space, next to its reference model.
 
 mod common;
+mod comparison;
 
 mod command_codec;
 mod counts;

@@ -143,7 +143,7 @@ fn a_state_of_a_later_format_is_refused() {
         engine.write(batch).unwrap();
         open(&engine).unwrap_err()
     };
-    assert_eq!(reopen_with(&|raw| raw[0] = 3), Fatal::UnknownFormat { found: 3 });
+    assert_eq!(reopen_with(&|raw| raw[0] = 4), Fatal::UnknownFormat { found: 4 });
 }
 
 #[test]
