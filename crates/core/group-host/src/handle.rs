@@ -98,18 +98,24 @@ impl HostHandle {
     }
 
     /// Passes a peer's message, of `bytes` on the wire, to its group. Drops it if the core's inbox is
-    /// full, as the network might have.
+    /// full or the replica is suspended or quarantined, as the network might have.
     pub fn deliver(&self, from: StoreId, group: GroupId, message: GroupMessage, bytes: usize) {
+        if self.shared.status.group(group).is_some_and(|replica| !replica.hears(&message)) {
+            return;
+        }
         let _ = self.shared.inbox.message(PeerMessage { group, from, message, bytes });
     }
 
     /// A group that this node hosts, and that requests may use.
     ///
     /// # Errors
-    /// [`Refused::UnknownGroup`].
+    /// [`Refused::UnknownGroup`]. [`Refused::NoLeader`] for a quarantined replica, so that clients try another member.
     pub fn hosted(&self, group: GroupId) -> Result<Arc<SharedGroup>, Failure> {
-        let hosted = self.shared.status.group(group).filter(|group| group.serves());
-        hosted.ok_or(Failure::Refused(Refused::UnknownGroup))
+        match self.shared.status.group(group) {
+            Some(group) if group.serves() => Ok(group),
+            Some(group) if group.is_quarantined() => Err(Failure::Refused(Refused::NoLeader)),
+            _ => Err(Failure::Refused(Refused::UnknownGroup)),
+        }
     }
 
     /// The groups that this node hosts.

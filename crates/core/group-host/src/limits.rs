@@ -123,3 +123,9 @@ pub const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A disk counts as stalled after this many reviews without a write. A busy disk can take a second or two for a sync.
 pub const STALLED_REVIEWS_MIN: u32 = 4;
+
+/// The pause between two steps of the scrub.
+pub const SCRUB_STEP_INTERVAL: Duration = Duration::from_millis(30);
+
+/// How much a step of the scrub reads, in bytes: 700 GiB a day. A sync of the log may wait for it, for about a millisecond.
+pub const SCRUB_STEP_BYTES: u64 = 256 << 10;

@@ -1,20 +1,15 @@
 //! The scrub thread: finds files of the engines and of the log that are damaged or missing, before a client needs them.
 
 use crate::engines::Engines;
+use crate::limits::{SCRUB_STEP_BYTES, SCRUB_STEP_INTERVAL};
 use crate::log_thread::LogTask;
 use crate::queue::{Queue, TakeResult};
 use std::convert::Infallible;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-/// The pause between two steps.
-const STEP_INTERVAL: Duration = Duration::from_millis(30);
-
 /// The pause after a step that found nothing left to read.
 const IDLE_INTERVAL: Duration = Duration::from_secs(1);
-
-/// How much a step reads, in bytes: 700 GiB a day. A sync of the log may wait for it, for about a millisecond.
-const STEP_BYTES: u64 = 256 << 10;
 
 /// After a survey of all files, the next one waits this many times as long as it took.
 const SURVEY_PAUSE_FACTOR: u32 = 100;
@@ -43,9 +38,10 @@ impl ScrubThread {
             steps += 1;
             let first = steps % engines.len().max(1);
             engines.rotate_left(first);
-            let left =
-                engines.iter().fold(STEP_BYTES, |left, (_, engine)| left - engine.scrub(left));
-            pause = if left == 0 { STEP_INTERVAL } else { IDLE_INTERVAL };
+            let left = engines
+                .iter()
+                .fold(SCRUB_STEP_BYTES, |left, (_, engine)| left - engine.scrub(left));
+            pause = if left == 0 { SCRUB_STEP_INTERVAL } else { IDLE_INTERVAL };
         }
     }
 }

@@ -1,12 +1,13 @@
 //! The status that the node's threads share: role and leader, state and revision of each group.
 
 use crate::admission::Admission;
+use crate::history::History;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use synod_catalog::{GroupRecords, Holding, LeftGroup};
 use synod_consensus::{Ballot, GroupId, LogIndex, Membership, StoreId};
-use synod_group::{Backlog, Group, GroupStatus};
+use synod_group::{Backlog, Group, GroupMessage, GroupStatus};
 use synod_mvcc::Reader;
 use synod_storage::StateView;
 use tokio::sync::watch;
@@ -64,6 +65,10 @@ pub struct SharedGroup {
     serves: AtomicBool,
     /// Whether the reader shows the group's state: not if that was lost before the start.
     has_state: AtomicBool,
+    is_quarantined: AtomicBool,
+    is_vote_needed: AtomicBool,
+    is_suspended: AtomicBool,
+    history: History,
     admission: RwLock<Admission>,
     backlogs: RwLock<Vec<(StoreId, Backlog)>>,
     is_data_group: AtomicBool,
@@ -169,6 +174,8 @@ impl SharedStatus {
 
 impl SharedGroup {
     pub(crate) fn new(status: CoreStatus, reader: Reader) -> Self {
+        let history = History::default();
+        history.begin_with(&reader);
         let revision = watch::Sender::new(revision_of(&reader));
         let leader = watch::Sender::new(status.group.soft_state.leader);
         let (status, reader) = (RwLock::new(status), RwLock::new(reader));
@@ -182,6 +189,10 @@ impl SharedGroup {
             leader_changes,
             serves,
             has_state: AtomicBool::new(true),
+            is_quarantined: AtomicBool::new(false),
+            is_vote_needed: AtomicBool::new(false),
+            is_suspended: AtomicBool::new(false),
+            history,
             admission: RwLock::default(),
             backlogs: RwLock::default(),
             is_data_group: AtomicBool::default(),
@@ -203,6 +214,47 @@ impl SharedGroup {
 
     pub(crate) fn set_has_state(&self, has_state: bool) {
         self.has_state.store(has_state, Ordering::Release);
+    }
+
+    /// What comparisons with other replicas need.
+    pub fn history(&self) -> &History {
+        &self.history
+    }
+
+    /// Keeps all requests from a replica that differs from the majority. It also drops the messages of its peers, so that their
+    /// entries do not overwrite what only it has.
+    pub fn quarantine(&self) {
+        self.is_quarantined.store(true, Ordering::Release);
+    }
+
+    /// See [`SharedGroup::quarantine`].
+    pub fn is_quarantined(&self) -> bool {
+        self.is_quarantined.load(Ordering::Acquire)
+    }
+
+    /// Sets whether a quarantined replica votes and stores entries, because its group has no majority without it.
+    pub fn set_vote_needed(&self, is_needed: bool) {
+        self.is_vote_needed.store(is_needed, Ordering::Relaxed);
+    }
+
+    /// Whether the replica takes this message of a peer.
+    pub(crate) fn hears(&self, message: &GroupMessage) -> bool {
+        if self.is_suspended() {
+            return false;
+        }
+        let reads_state =
+            matches!(message, GroupMessage::SnapshotFetch { .. } | GroupMessage::Ask { .. });
+        !self.is_quarantined() || (self.is_vote_needed.load(Ordering::Relaxed) && !reads_state)
+    }
+
+    /// Sets whether the replica drops all messages of its peers, as a partition would. It then stores and acknowledges nothing.
+    pub fn set_suspended(&self, is_suspended: bool) {
+        self.is_suspended.store(is_suspended, Ordering::Relaxed);
+    }
+
+    /// See [`SharedGroup::set_suspended`].
+    pub fn is_suspended(&self) -> bool {
+        self.is_suspended.load(Ordering::Relaxed)
     }
 
     /// Sets which commands this node proposes to the group.
@@ -234,13 +286,14 @@ impl SharedGroup {
 
     /// See [`Group::is_up_to_date`].
     pub fn is_up_to_date(&self) -> bool {
-        self.with_status(|status| status.group.is_up_to_date)
+        let takes_part = !self.is_quarantined() && !self.is_suspended();
+        takes_part && self.with_status(|status| status.group.is_up_to_date)
     }
 
     /// Whether clients may use the group on this node.
     #[inline]
     pub fn serves(&self) -> bool {
-        self.serves.load(Ordering::Acquire)
+        self.serves.load(Ordering::Acquire) && !self.is_quarantined()
     }
 
     /// Gives the group a quota of its own, or removes it.

@@ -51,7 +51,7 @@ impl HostHandle {
         command: &Command,
     ) -> Result<(Bytes, OwnedSemaphorePermit), Failure> {
         let group = context.group();
-        let hosted = self.hosted(group)?;
+        let hosted = self.connected(group)?;
         let permit = self.permit()?;
         // Group 0 stays small, and withdrawing rights must work on a full disk.
         let is_over_quota = || adds_data(command) && self.is_over_quota(group);
@@ -203,8 +203,14 @@ impl HostHandle {
 
     /// A permit for one more request to a hosted group.
     pub(crate) fn admit(&self, group: GroupId) -> Result<OwnedSemaphorePermit, Failure> {
-        self.hosted(group)?;
+        self.connected(group)?;
         self.permit()
+    }
+
+    /// A hosted group that hears its peers. A request to another one would only wait for its deadline.
+    fn connected(&self, group: GroupId) -> Result<Arc<SharedGroup>, Failure> {
+        let hosted = self.hosted(group)?;
+        if hosted.is_suspended() { Err(Failure::Refused(Refused::NoLeader)) } else { Ok(hosted) }
     }
 
     /// A permit for one more request.

@@ -144,7 +144,9 @@ impl Transactions {
         // `shared` keeps the senders of both. An idle group wakes nobody.
         loop {
             sleep(clock.until_check(SWEEP_INTERVAL)).await;
-            if *leader.borrow_and_update() != Some(self.host().config().store) {
+            if *leader.borrow_and_update() != Some(self.host().config().store)
+                || shared.is_quarantined()
+            {
                 sweeper = Sweeper::default();
                 let _ = leader.changed().await;
                 continue;

@@ -12,9 +12,9 @@ use crate::trace_point;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Instant as Monotonic;
-use synod_consensus::{GroupId, Instant, LogIndex};
+use synod_consensus::{Entry, GroupId, Instant, LogIndex};
 use synod_group::{Committed, Damage, Input, Outcome, Repair, UnknownReason};
-use synod_mvcc::{Fatal, GarbageCollection, Keeper, KeyCounting, KeySpace, Reply};
+use synod_mvcc::{Applied, Fatal, GarbageCollection, Keeper, KeyCounting, KeySpace, Reply};
 use synod_storage::{Engine, Generation};
 use tokio::sync::oneshot;
 use tracing::{info, warn};
@@ -250,7 +250,7 @@ impl StateMachine {
         let mut results = Vec::with_capacity(committed.len());
         for Committed { entry, request } in committed {
             let is_in_snapshot = entry.index <= self.key_space.applied();
-            let applied = if is_in_snapshot { None } else { self.key_space.apply(&entry)? };
+            let applied = if is_in_snapshot { None } else { self.apply_entry(&entry)? };
             if let Some(applied) = applied {
                 let begins_epoch = matches!(applied.result, Ok(Reply::LessorEpoch { .. }));
                 results.push((applied, request));
@@ -264,6 +264,16 @@ impl StateMachine {
             }
         }
         self.publish(threads, &mut results)
+    }
+
+    fn apply_entry(&mut self, entry: &Entry) -> Result<Option<Applied>, Fatal> {
+        let applied = self.key_space.apply(entry)?;
+        let history = self.shared.history();
+        history.add(entry.index, self.key_space.history_digest());
+        if let Some(Applied { result: Ok(Reply::Checkpoint { id }), .. }) = applied {
+            history.reach_checkpoint(id, self.key_space.reader());
+        }
+        Ok(applied)
     }
 
     /// Publishes the reader, then tells the keeper, then answers the requests. Leaves `results` empty.
@@ -295,6 +305,7 @@ impl StateMachine {
         self.key_space = KeySpace::open_with(Arc::clone(&engine), self.group, generation, options)?;
         let applied = self.key_space.applied();
         assert!(applied >= index, "an installed generation holds what it was to hold");
+        self.shared.history().begin_with(&self.key_space.reader());
         self.shared.set_reader(self.key_space.reader());
         (self.engine, self.generation, self.cannot_count) = (engine, generation, false);
         self.keeper.state_replaced(threads.clock.now(), applied);
