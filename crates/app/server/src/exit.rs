@@ -23,6 +23,7 @@ pub fn of_start_error(error: &StartError) -> Exit {
         | StartErrorCause::LogShort { .. }
         | StartErrorCause::EngineDamaged(_)
         | StartErrorCause::EngineLost { .. }
+        | StartErrorCause::Quarantined(_)
         | StartErrorCause::Unreadable(_)
         | StartErrorCause::State(_) => Exit::Data,
         StartErrorCause::Identity(_)
@@ -44,7 +45,7 @@ pub(crate) fn of_stop(reason: &StopReason) -> Exit {
     match reason {
         StopReason::Requested => Exit::Requested,
         StopReason::Disk(_) => Exit::Disk,
-        StopReason::State(_) | StopReason::Outdated(_) => Exit::Data,
+        StopReason::State(_) | StopReason::Outdated(_) | StopReason::Quarantined(_) => Exit::Data,
         StopReason::Bootstrap(_) | StopReason::Removed => Exit::Refused,
         StopReason::Panicked(_) => Exit::Panicked,
     }

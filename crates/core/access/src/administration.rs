@@ -1,11 +1,12 @@
 //! The calls that concern the whole cluster.
 
 use crate::{
-    BackupRecord, BroadcastMessage, CallFuture, ClusterEvent, ClusterVersions, Context, Failure,
-    GroupRoute, KeySpace, KeySpaceChange, KeySpaceExport, KeySpaceRestore, LocalGroup,
-    MemberChange, NodeView, Overview, PinnedCluster, PlacementPlan, Route, TimeChange, TimeRefusal,
-    Transactions,
+    BackupRecord, BroadcastMessage, CallFuture, ClusterEvent, ClusterVersions, ComparedSlice,
+    Context, Failure, GroupRoute, KeySpace, KeySpaceChange, KeySpaceExport, KeySpaceRestore,
+    LocalGroup, MemberChange, NodeView, Overview, PinnedCluster, PlacementPlan, Route, TimeChange,
+    TimeRefusal, Transactions,
 };
+use bytes::Bytes;
 use std::time::Duration;
 use synod_catalog::{Copies, Service};
 use synod_consensus::GroupId;
@@ -82,6 +83,10 @@ pub trait Administration: Send + Sync + 'static {
     /// Changes that number. The data follows in the background. Fails with [`crate::Refused::Plan`] in addition to what any
     /// request may meet.
     fn set_copies(&self, copies: Copies) -> CallFuture<()>;
+
+    /// Compares one slice of a group's contents on all its replicas, and quarantines those that differ from a majority. `start` is
+    /// empty, or [`ComparedSlice::next`]. Returns `None` below cluster version 5.
+    fn compare_replicas(&self, group: GroupId, start: Bytes) -> CallFuture<Option<ComparedSlice>>;
 
     /// Commits and reads over several groups.
     ///

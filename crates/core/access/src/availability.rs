@@ -11,6 +11,10 @@ pub enum Inability {
     CutOff,
     /// Its disk has stored nothing for seconds, in which a majority has gone on without it.
     DiskStalled,
+    /// Its disk is nearly full, and a majority with room goes on without it.
+    DiskFull,
+    /// Its replica of group 0 or of the default key space differs from the majority.
+    Quarantined,
 }
 
 /// What the node tells its protocols. Clones refer to the same state.
@@ -42,6 +46,12 @@ impl Availability {
     #[must_use]
     pub fn is_unable(&self) -> bool {
         self.inability().is_some()
+    }
+
+    /// Whether it is unable because of its own disk or data. One that is only cut off may still reach the replicas of some groups.
+    #[must_use]
+    pub fn is_faulty(&self) -> bool {
+        self.inability().is_some_and(|inability| inability != Inability::CutOff)
     }
 
     /// Waits until [`Availability::is_unable`].

@@ -31,6 +31,7 @@ mod backups;
 mod broadcasts;
 mod calls;
 mod commit;
+mod comparison;
 mod confirmations;
 mod context;
 mod data;
@@ -73,6 +74,7 @@ pub use backups::{
 pub use broadcasts::{BROADCAST_BYTES_MAX, BroadcastMessage, BroadcastRefusal, Route};
 pub use calls::{Boxed, CALL_BYTES_MAX, Calls};
 pub use commit::{Decision, FirstState, read_decide_commit};
+pub use comparison::ComparedSlice;
 pub use context::Context;
 pub use data::{Backend, CallFuture, SharedBackend};
 pub use environment::{ClusterKind, Environment};
@@ -93,7 +95,10 @@ pub use overview::{
 };
 pub use peers::{Opening, Peers};
 pub use placement::{Copies, KeySpaceMove, MemberShare, NoPlan, PlacementPlan, PlanRefusal};
-pub use problems::{CATCHING_UP, MemberProblem, MemberProblems, NOT_CATCHING_UP, catch_up_subject};
+pub use problems::{
+    CATCHING_UP, MEMBER_QUARANTINED, MemberProblem, MemberProblems, NOT_CATCHING_UP,
+    catch_up_subject,
+};
 pub use safety::{Judge, SharedJudge};
 pub use status::{
     ClusterVersions, Identity, Leadership, MemberVersion, NodeMetrics, StageDurations,

@@ -504,6 +504,14 @@ impl Administration for MemoryBackend {
         answer(Err(NO_CLUSTER))
     }
 
+    fn compare_replicas(
+        &self,
+        _group: GroupId,
+        _start: bytes::Bytes,
+    ) -> CallFuture<Option<crate::ComparedSlice>> {
+        answer(Err(NO_CLUSTER))
+    }
+
     fn drain_member(&self, _member: u64, _drains: bool) -> CallFuture<()> {
         answer(Err(NO_CLUSTER))
     }

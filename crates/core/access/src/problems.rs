@@ -22,6 +22,9 @@ pub fn catch_up_subject(follower: StoreId, group: GroupId) -> String {
     format!("{:x} {}", follower.0, group.0)
 }
 
+/// The kind of a leader's report that another member has stopped, because it differs from the majority. The subject is its name.
+pub const MEMBER_QUARANTINED: &str = "member-quarantined";
+
 /// Something that is wrong with a member.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct MemberProblem {

@@ -60,6 +60,8 @@ pub enum StopReason {
     State(String),
     /// The cluster refuses it; the text says why.
     Bootstrap(String),
+    /// One of its replicas differs from the majority; the text says what to do.
+    Quarantined(String),
     /// It was removed from the cluster.
     Removed,
     /// The cluster was upgraded to this version, which the node's release does not know.
@@ -83,6 +85,7 @@ impl fmt::Display for StopReason {
                  affected; keep this data directory for a bug report"
             ),
             Self::Bootstrap(error) => write!(f, "stopped, because the cluster refused it: {error}"),
+            Self::Quarantined(text) => write!(f, "stopped, because {text}"),
             // The scripts of Bitnami's image look for the words from "the member" to "cluster".
             Self::Removed => write!(
                 f,

@@ -5,6 +5,7 @@ use crate::limits::MEMBERS_CHECK_INTERVAL;
 use std::time::Duration;
 use synod_access::{Inability, Leadership, MemberProblem};
 use synod_consensus::{GroupId, StoreId};
+use synod_group_host::BOOTSTRAP_GROUPS;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{debug, info, warn};
@@ -27,6 +28,11 @@ pub(crate) async fn watch_ability(node: NodeHandle) {
             Some(Inability::DiskStalled)
         } else if is_overdue && !node.reaches_majority() {
             Some(Inability::CutOff)
+        } else if BOOTSTRAP_GROUPS
+            .iter()
+            .any(|group| node.shared.quarantined.borrow().contains(group))
+        {
+            Some(Inability::Quarantined)
         } else {
             None
         };
@@ -47,7 +53,7 @@ fn report(node: &NodeHandle, before: Option<Inability>, now: Option<Inability>) 
     match before {
         Some(Inability::CutOff) => info!("this node reaches a majority of the members again"),
         Some(Inability::DiskStalled) => problems.clear(DISK_STALLED, ""),
-        None => {}
+        Some(Inability::DiskFull | Inability::Quarantined) | None => {}
     }
     match now {
         Some(Inability::CutOff) => warn!(
@@ -62,7 +68,7 @@ fn report(node: &NodeHandle, before: Option<Inability>, now: Option<Inability>) 
                 .to_owned(),
             remedy: "Check the disk and the kernel's log. The member serves again as soon as its disk does.",
         }),
-        None => {}
+        Some(Inability::DiskFull | Inability::Quarantined) | None => {}
     }
 }
 
@@ -109,6 +115,14 @@ impl NodeHandle {
         };
         leadership.leader.take_if(|leader| !self.reaches(StoreId(*leader)) && !votes());
         leadership
+    }
+
+    /// Whether a member is connected and can do its work, as far as this node knows.
+    pub(crate) fn is_able(&self, store: StoreId) -> bool {
+        if store == self.store() {
+            return !self.shared.environment.availability.is_unable();
+        }
+        self.reaches(store) && !self.shared.neighbours.is_unable(store)
     }
 
     fn reaches_majority(&self) -> bool {

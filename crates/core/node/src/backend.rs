@@ -8,11 +8,11 @@ use std::future::Future;
 use std::time::Duration;
 use synod_access::{
     Administration, AlarmChange, Backend, BackupRecord, BackupSource, BroadcastMessage, CallFuture,
-    ClusterEvent, ClusterVersions, Context, Environment, Failure, GroupRoute, Identity,
-    InboundStream, KeySpace, KeySpaceChange, KeySpaceExport, KeySpaceRefusal, KeySpaceRestore,
-    Leadership, LocalGroup, Member, MemberChange, NodeMetrics, NodeView, Opening, Overview, Peers,
-    PinnedCluster, PlacementPlan, Refused, Route, Service, SharedAccounts, SharedAlarms, Status,
-    TimeChange, TimeRefusal, Transactions,
+    ClusterEvent, ClusterVersions, ComparedSlice, Context, Environment, Failure, GroupRoute,
+    Identity, InboundStream, KeySpace, KeySpaceChange, KeySpaceExport, KeySpaceRefusal,
+    KeySpaceRestore, Leadership, LocalGroup, Member, MemberChange, NodeMetrics, NodeView, Opening,
+    Overview, Peers, PinnedCluster, PlacementPlan, Refused, Route, Service, SharedAccounts,
+    SharedAlarms, Status, TimeChange, TimeRefusal, Transactions,
 };
 use synod_auth::{Caller, Change};
 use synod_catalog::{Copies, REPLICAS};
@@ -286,6 +286,14 @@ impl Administration for NodeHandle {
 
     fn set_copies(&self, copies: Copies) -> CallFuture<()> {
         self.host().explained(in_task(self.clone().change_copies(copies)))
+    }
+
+    fn compare_replicas(
+        &self,
+        group: GroupId,
+        start: bytes::Bytes,
+    ) -> CallFuture<Option<ComparedSlice>> {
+        self.host().explained(in_task(self.clone().compare_anywhere(group, start)))
     }
 
     fn drain_member(&self, member: u64, drains: bool) -> CallFuture<()> {

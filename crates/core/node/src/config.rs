@@ -2,7 +2,7 @@
 
 use crate::cluster_version::ClusterVersion;
 use crate::free_space::StreamLimits;
-use crate::limits::{REPAIR_AFTER_DEFAULT, REQUEST_TIMEOUT_DEFAULT};
+use crate::limits::{COMPARE_INTERVAL, REPAIR_AFTER_DEFAULT, REQUEST_TIMEOUT_DEFAULT};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -61,6 +61,8 @@ pub struct NodeConfig {
     pub place: PlaceSettings,
     /// The replicas of a member that was away for so long are recreated elsewhere. The same on every node.
     pub repair_after: Duration,
+    /// The pause between two comparisons of a group's contents in the background.
+    pub compare_interval: Duration,
     /// How clients of key spaces that this node does not store are spread over the members that do.
     pub relay_policy: Policy,
     /// See [`synod_consensus::Config::election_timeout`]. Nodes may differ, for example while one
@@ -140,6 +142,7 @@ impl NodeConfig {
             key_space_listen_hosts: Vec::new(),
             place: PlaceSettings::default(),
             repair_after: REPAIR_AFTER_DEFAULT,
+            compare_interval: COMPARE_INTERVAL,
             relay_policy: Policy::default(),
             election_timeout: ELECTION_TIMEOUT_DEFAULT,
             heartbeat_interval: HEARTBEAT_INTERVAL_DEFAULT,

@@ -50,6 +50,8 @@ pub enum StartErrorCause {
     NoMessagesToContinue,
     /// The data directory has chunks of files but no member, and the node would be among the founders of a new cluster.
     ChunksWouldBeFreed,
+    /// The member has stopped because it differs from the majority; the text says what to do.
+    Quarantined(String),
     /// The members in group 0 cannot be read.
     Unreadable(String),
     /// The log cannot be opened.
@@ -122,7 +124,7 @@ impl StartError {
             Cause::NothingToContinue | Cause::MajorityAnswers(_) => false,
             Cause::KeySpaceElsewhere(_) | Cause::KeySpaceShared(_) => false,
             Cause::ServiceWouldBeLost(_) | Cause::ChunksWouldBeFreed => false,
-            Cause::NoMessagesToContinue | Cause::LogShort { .. } => false,
+            Cause::NoMessagesToContinue | Cause::LogShort { .. } | Cause::Quarantined(_) => false,
             Cause::KeySpacesWouldBeLost(_) | Cause::State(_) | Cause::Stopped => false,
         }
     }
@@ -148,6 +150,7 @@ impl fmt::Display for StartError {
             Cause::Lock(error) => write!(f, "{error}; choose another directory with --data-dir"),
             Cause::Identity(error) => write!(f, "the data directory {directory}: {error}"),
             Cause::Bootstrap(error) => write!(f, "{error} (data directory {directory})"),
+            Cause::Quarantined(text) => f.write_str(text),
             Cause::CannotJoin(text) => {
                 write!(f, "this node cannot join the cluster: {text} (data directory {directory})")
             }

@@ -37,7 +37,7 @@ pub fn decodes_introduction(input: &[u8]) -> bool {
 /// Decodes a question about replicas, and a report on them.
 #[must_use]
 pub fn decodes_replicas(input: &[u8]) -> bool {
-    crate::key_spaces::decodes(&Bytes::copy_from_slice(input))
+    crate::key_spaces::decodes(&Bytes::copy_from_slice(input)) | crate::comparison::decodes(input)
 }
 
 /// Decodes a client's message to all members.

@@ -3,16 +3,18 @@
 
 use crate::accounts::Realms;
 use crate::bootstrap::BootstrapRecord;
+use crate::comparison::Disputes;
 use crate::events::EventLog;
 use crate::gossip::{Broadcasts, Neighbours};
 use crate::groups::{CompleteServices, Routes};
 use crate::key_spaces::LocalKeySpaces;
 use crate::peer_admission::PeerAdmission;
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 use synod_access::{Environment, LackOfSpace};
 use synod_balance::Policy;
-use synod_consensus::StoreId;
+use synod_consensus::{GroupId, StoreId};
 use synod_group_host::{HostHandle, StopReason, Transactions};
 use synod_transport::{ClusterId, Transport};
 use tokio::sync::watch;
@@ -42,6 +44,9 @@ pub(crate) struct HandleShared {
     pub(crate) key_spaces: LocalKeySpaces,
     pub(crate) routes: Routes,
     pub(crate) complete_services: CompleteServices,
+    pub(crate) disputes: Disputes,
+    /// The groups in which this member was found to differ from the majority.
+    pub(crate) quarantined: watch::Sender<BTreeSet<GroupId>>,
     /// Why this node takes no more messages.
     pub(crate) lack_of_space: watch::Sender<Option<LackOfSpace>>,
     /// Counts how often other groups may have to be served.

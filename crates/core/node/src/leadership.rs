@@ -1,4 +1,4 @@
-//! Moves the leadership away from a failed link, and from a disk that hangs.
+//! Moves the leadership away from a failed link, and from a member whose disk or data fails.
 //!
 //! If only the link between a leader and one follower fails, the leader keeps its majority. The follower then knows no leader, and
 //! its clients wait for as long as that lasts. A member that both reach can serve everybody.
@@ -33,7 +33,7 @@ pub(crate) async fn pass_on_leaderships(node: NodeHandle) {
         due.retain(|group, _| successors.contains_key(group));
 
         let now = Instant::now();
-        let delay = if node.host().is_disk_stalled() { Duration::ZERO } else { CONFIRMED_AFTER };
+        let delay = if node.is_faulty() { Duration::ZERO } else { CONFIRMED_AFTER };
         let mut transfers = JoinSet::new();
         for (group, successor) in successors {
             let due = due.entry(group).or_insert(now + delay);
@@ -67,10 +67,11 @@ impl NodeHandle {
         let membership = shared.with_status(|status| status.group.membership.clone());
         let members: BTreeSet<StoreId> = membership.stores().collect();
         let own_cut_links = reach.cut_links(self.store(), &members);
-        let candidates = membership.voters.iter().copied().filter(|voter| self.may_succeed(*voter));
+        let candidates =
+            membership.voters.iter().copied().filter(|voter| self.is_able_peer(*voter));
         let rated = candidates.filter_map(|it| Some((reach.doubtful_links(it, &members)?, it)));
         let (links, best) = rated.min()?;
-        (links < own_cut_links || self.host().is_disk_stalled()).then_some(best)
+        (links < own_cut_links || self.is_faulty()).then_some(best)
     }
 
     /// Whether another member could lead a group of this node without leaving more of its members behind.
@@ -78,11 +79,15 @@ impl NodeHandle {
         let Some(shared) = self.host().status().group(group) else { return false };
         let members = shared.with_status(|status| status.group.membership.stores().collect());
         let reach = self.shared.neighbours.reach();
-        self.may_succeed(store)
+        self.is_able_peer(store)
             && reach.cut_links(store, &members) <= reach.cut_links(self.store(), &members)
     }
 
-    fn may_succeed(&self, store: StoreId) -> bool {
-        store != self.store() && self.reaches(store) && !self.shared.neighbours.is_unable(store)
+    pub(crate) fn is_able_peer(&self, store: StoreId) -> bool {
+        store != self.store() && self.is_able(store)
+    }
+
+    fn is_faulty(&self) -> bool {
+        self.host().is_disk_stalled() || self.shared.environment.availability.is_faulty()
     }
 }

@@ -180,3 +180,6 @@ pub const LEADERS_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long a request to remove a member waits for the member's chunks to be handed over: half of the 5 s after which
 /// `etcdctl` and `synod` give up, so that they get the refusal that says how much is left.
 pub const HAND_OVER_TIMEOUT: Duration = Duration::from_millis(2500);
+
+/// The pause between two comparisons of a group's contents. Each reads all of them on every replica.
+pub const COMPARE_INTERVAL: Duration = Duration::from_secs(24 * 3600);

@@ -23,6 +23,7 @@ mod reconcile;
 mod watch;
 
 pub(crate) use change::unreadable;
+pub(crate) use check::has_quorum;
 pub(crate) use follow::follow_members;
 pub(crate) use reconcile::reconcile;
 pub(crate) use watch::watch_members;

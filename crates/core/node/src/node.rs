@@ -4,6 +4,7 @@ use crate::accounts::follow_accounts;
 use crate::availability::watch_ability;
 use crate::catch_up::review_groups;
 use crate::cluster_version::Support;
+use crate::comparison;
 use crate::config::NodeConfig;
 use crate::free_space::watch_space;
 use crate::gossip::{NodeFacts, run_gossip};
@@ -88,6 +89,15 @@ impl Node {
             tasks.spawn("leadership", pass_on_leaderships(handle.clone())),
             tasks.spawn("reviews", review_groups(handle.clone())),
             tasks.spawn("events", handle.clone().tell_events()),
+            tasks.spawn("comparisons", comparison::answer_members(handle.clone())),
+            tasks.spawn("histories", comparison::compare_histories(handle.clone())),
+            tasks.spawn(
+                "contents",
+                comparison::compare_regularly(handle.clone(), config.compare_interval),
+            ),
+            tasks.spawn("disputes", comparison::review_disputes(handle.clone())),
+            tasks.spawn("quarantine", comparison::stop_if_quarantined(handle.clone())),
+            tasks.spawn("stopped members", comparison::report_stopped_members(handle.clone())),
         ];
         if let Some(host) = &config.key_space_host {
             let publishing = publish_later(handle.clone(), host_key(store), host.clone().into());

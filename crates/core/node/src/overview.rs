@@ -11,7 +11,7 @@ use synod_access::{
 };
 use synod_auth::Realm;
 use synod_catalog::GroupState;
-use synod_consensus::{GroupId, StoreId};
+use synod_consensus::{Ballot, GroupId, LogIndex, StoreId};
 
 impl NodeHandle {
     /// See [`synod_access::Administration::overview`].
@@ -85,14 +85,19 @@ impl NodeHandle {
         if group >= GroupId::FIRST_CREATED {
             self.replica_works(&replica)?;
         }
-        let status = replica.with_status(|status| status.group.clone());
+        let mut status = replica.with_status(|status| status.group.clone());
+        if replica.is_quarantined() {
+            // Its positions are those of another history, so other replicas must not be measured by them.
+            status.committed = LogIndex::ZERO;
+            status.soft_state.ballot = Ballot::ZERO;
+        }
         let leader = status.soft_state.leader.map(|leader| leader.0);
         Some(LocalReplica {
             leadership: Leadership { leader, term: status.soft_state.ballot.round },
             voters: status.membership.voters.iter().map(|voter| voter.0).collect(),
             outgoing: status.membership.outgoing.iter().map(|voter| voter.0).collect(),
             committed: status.committed.0,
-            is_up_to_date: status.is_up_to_date && status.stopped.is_none(),
+            is_up_to_date: replica.is_up_to_date() && status.stopped.is_none(),
             bytes: self.host().size_of(group),
             quota_bytes: self.host().quota_of(group),
         })

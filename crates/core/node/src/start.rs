@@ -13,6 +13,7 @@ mod members;
 
 use crate::accounts::Realms;
 use crate::bootstrap::BootstrapRecord;
+use crate::comparison::Disputes;
 use crate::config::NodeConfig;
 use crate::data::{Data, check_may_found, install};
 use crate::error::{StartError, StartErrorCause};
@@ -25,6 +26,7 @@ use crate::join;
 use crate::key_spaces::LocalKeySpaces;
 use crate::node::Node;
 use crate::peer_admission::PeerAdmission;
+use crate::quarantine;
 use crate::recovery;
 use crate::restore::check_not_restoring;
 use std::net::TcpListener;
@@ -59,6 +61,12 @@ pub(crate) async fn start_node(
     config: NodeConfig,
     peer_listeners: Vec<TcpListener>,
 ) -> Result<Node, StartErrorCause> {
+    if quarantine::has_stopped(&config.data_directory) {
+        return Err(StartErrorCause::Quarantined(quarantine::explain(
+            &config.name,
+            &config.data_directory,
+        )));
+    }
     if config.force_new_cluster {
         recovery::continue_once(&config)?;
     }
@@ -131,6 +139,11 @@ fn run(
     let Data { lock, identity, log, groups, engines } = data;
     let host_config = host_config(config, identity.identity(), bootstrap.consensus);
     let host = OpenHost::open(host_config, engines, groups)?;
+    let quarantined =
+        quarantine::marked_groups(&config.data_directory).map_err(StartErrorCause::Directory)?;
+    for replica in quarantined.iter().filter_map(|group| host.status().group(*group)) {
+        replica.quarantine();
+    }
     let realms =
         Realms::load(&host.status().meta().reader()).map_err(StartErrorCause::Unreadable)?;
     let locator = MemberLocator {
@@ -166,6 +179,8 @@ fn run(
         key_spaces: LocalKeySpaces::new(config.key_space_listen_hosts.clone()),
         routes: Routes::default(),
         complete_services: CompleteServices::default(),
+        disputes: Disputes::default(),
+        quarantined: watch::Sender::new(quarantined),
         lack_of_space: watch::Sender::new(None),
         serving: watch::Sender::new(0),
     };

@@ -32,6 +32,8 @@ impl Service {
     pub const CLOCK: Self = Self(10);
     /// Requests to the groups of tables that the other node hosts.
     pub const TABLES: Self = Self(11);
+    /// Comparisons of replicas.
+    pub const COMPARISON: Self = Self(12);
 
     /// Encodes the body of an open frame.
     #[must_use]
@@ -67,6 +69,7 @@ impl fmt::Display for Service {
             Self::PARTITIONS => write!(f, "service {} (partitions)", self.0),
             Self::CLOCK => write!(f, "service {} (clock)", self.0),
             Self::TABLES => write!(f, "service {} (tables)", self.0),
+            Self::COMPARISON => write!(f, "service {} (comparison)", self.0),
             Self(number) => write!(f, "service {number}"),
         }
     }

@@ -172,6 +172,19 @@ impl Access {
         self.administration()?.set_copies(copies).await
     }
 
+    /// See [`Administration::compare_replicas`].
+    ///
+    /// # Errors
+    /// [`Denied`] in addition.
+    pub async fn compare_replicas(
+        &self,
+        group: GroupId,
+        start: bytes::Bytes,
+    ) -> Result<Option<crate::ComparedSlice>, Failure> {
+        self.require_root().await?;
+        self.administration()?.compare_replicas(group, start).await
+    }
+
     /// See [`Administration::events`].
     ///
     /// # Errors

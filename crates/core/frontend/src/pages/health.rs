@@ -4,7 +4,7 @@
 use crate::metrics::Metrics;
 use crate::reply;
 use bytes::Bytes;
-use synod_access::{Access, AlarmKind, Failure, Refused};
+use synod_access::{Access, AlarmKind, Failure, Inability, Refused};
 use synod_mvcc::{KeyRange, Range, RangeEnd};
 use tonic::Status;
 use tonic::body::Body;
@@ -34,7 +34,7 @@ impl<'a> Query<'a> {
 /// One of the checks behind `/livez` and `/readyz`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Check {
-    /// Fails while the alarm CORRUPT is raised.
+    /// Fails while the alarm CORRUPT is raised, or the member is quarantined.
     DataCorruption,
     /// Reads the local state.
     SerializableRead,
@@ -64,6 +64,9 @@ impl Check {
         match self {
             Self::DataCorruption if alarms(member).any(|kind| kind == AlarmKind::Corrupt) => {
                 Err(Status::data_loss("alarm activated: CORRUPT"))
+            }
+            Self::DataCorruption if is_quarantined(member.node) => {
+                Err(Status::data_loss("the member differs from the majority"))
             }
             Self::DataCorruption => Ok(()),
             Self::SerializableRead => read_locally(member).await,
@@ -134,6 +137,10 @@ pub(super) async fn probe(
         failed = true;
         report += "[-]shutdown failed: the node is stopping\n";
     }
+    if path == "/readyz" && member.node.environment().availability.is_faulty() {
+        failed = true;
+        report += "[-]able failed: the node cannot do its work; `synod cluster health` says why\n";
+    }
     if failed {
         return Some(reply::error(StatusCode::SERVICE_UNAVAILABLE, &report));
     }
@@ -167,6 +174,10 @@ pub(super) async fn health(member: Health<'_>, query: Query<'_>) -> (Response<Bo
     }
 }
 
+fn is_quarantined(node: &Access) -> bool {
+    node.environment().availability.inability() == Some(Inability::Quarantined)
+}
+
 /// The kinds of the alarms that this member knows.
 fn alarms(member: Health<'_>) -> impl Iterator<Item = AlarmKind> + use<> {
     member.node.known_alarms().into_iter().map(|alarm| alarm.kind)
@@ -180,6 +191,10 @@ async fn read(member: Health<'_>) -> Result<(), Status> {
 
 /// Reads the local state. Fails if this member cannot read its data.
 async fn read_locally(Health { node, status_of }: Health<'_>) -> Result<(), Status> {
+    // A restart would not help, and the cluster may need its vote.
+    if is_quarantined(node) {
+        return Ok(());
+    }
     if let Some(reason) = node.status().errors.first() {
         return Err(status_of(Failure::Fatal(reason.clone())));
     }

@@ -5,6 +5,7 @@ mod damage;
 
 use crate::accounts::{follow_accounts, require_rights};
 use crate::cluster_version::ClusterVersion;
+use crate::comparison::begin_digest;
 use crate::error::{StartError, StartErrorCause};
 use crate::handle::NodeHandle;
 use crate::leader_log::log_leader_changes;
@@ -50,7 +51,9 @@ pub(crate) async fn follow_groups(node: NodeHandle, retention: Option<Retention>
             node.tell_key_spaces();
             told = Some(state.0);
         }
-        if done.as_ref() != Some(&state) {
+        // Wrong records could make the node delete replicas.
+        let is_trusted = !node.host().status().meta().is_quarantined();
+        if is_trusted && done.as_ref() != Some(&state) {
             tasks.retain(|group, _| node.host().status().group(*group).is_some());
             for group in node.host().groups() {
                 tasks.entry(group).or_insert_with(|| begin_tasks(&node, group, retention));
@@ -87,6 +90,7 @@ fn begin_tasks(node: &NodeHandle, group: GroupId, retention: Option<Retention>) 
     let stop_signal = node.host().stop_signal();
     tasks.spawn(stop_signal.guard("leader log", log_leader_changes(node.clone(), group)));
     tasks.spawn(stop_signal.guard("members", reconcile(node.clone(), group)));
+    tasks.spawn(stop_signal.guard("digest", begin_digest(node.clone(), group)));
     // Group 0 has a few records of the cluster itself, which rarely change. It has the rights.
     if group != GroupId::META {
         tasks.spawn(stop_signal.guard("transactions", node.transactions().clone().sweep(group)));
@@ -217,6 +221,8 @@ impl NodeHandle {
                     }
                     continue;
                 }
+                // It may have the only copy of acknowledged writes.
+                Duty::Leave { .. } if self.shared.quarantined.borrow().contains(&group) => continue,
                 Duty::Leave(removed) => {
                     let left = self.host().leave(group, removed).await;
                     if !left.map_err(|cause| self.give_up(cause.into()))? {
@@ -248,7 +254,8 @@ impl NodeHandle {
         let (mut has_changed, mut moves) = (false, false);
         for (group, record) in records.iter().filter(|(_, it)| it.state == GroupState::Running) {
             let Some(shared) = self.host().status().group(group) else { continue };
-            let serves = shared.has_state() && (record.hosts.is_none() || shared.is_up_to_date());
+            let is_intact = shared.has_state() && !shared.is_quarantined();
+            let serves = is_intact && (record.hosts.is_none() || shared.is_up_to_date());
             has_changed |= shared.serves() != serves;
             let awaits_vote = || !serves && self.should_vote(group);
             moves |= record.is_moving() || awaits_vote();
@@ -261,7 +268,7 @@ impl NodeHandle {
     }
 
     /// Has the ports of key spaces follow what this node serves.
-    fn tell_key_spaces(&self) {
+    pub(crate) fn tell_key_spaces(&self) {
         self.shared.serving.send_modify(|changes| *changes += 1);
     }
 

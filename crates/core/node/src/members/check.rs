@@ -9,7 +9,7 @@ use synod_catalog::keeps_quorum;
 use synod_consensus::{Membership, StoreId};
 
 /// Whether a group could decide with the stores that can be reached.
-pub(super) fn has_quorum(group: &Membership, reachable: &impl Fn(StoreId) -> bool) -> bool {
+pub(crate) fn has_quorum(group: &Membership, reachable: &impl Fn(StoreId) -> bool) -> bool {
     let decides = |voters: &BTreeSet<StoreId>| {
         voters.iter().filter(|store| reachable(**store)).count() > voters.len() / 2
     };

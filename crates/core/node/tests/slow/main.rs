@@ -8,6 +8,7 @@ mod chunks;
 mod cluster;
 mod cluster_version;
 mod compaction;
+mod comparison;
 mod copies;
 mod damage;
 mod etcd_clients;

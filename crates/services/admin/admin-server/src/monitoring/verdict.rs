@@ -12,8 +12,8 @@ use synod_catalog::{
 use synod_consensus::{GroupId, LogIndex, StoreId};
 use synod_mvcc::Revision;
 
-/// The kind of the problem that a member raises for a damaged replica. Its subject is the group's id.
-const REPLICA_DAMAGED: &str = "replica-damaged";
+/// The kinds of the problems that a member raises for a replica that is no copy. Their subject is the group's id.
+const REPLICA_DAMAGED: [&str; 2] = ["replica-damaged", "replica-quarantined"];
 
 /// The kind of a member's problem that concerns all its replicas.
 const LOG_DAMAGED: &str = "log-damaged";
@@ -23,7 +23,8 @@ fn stores(ids: &[u64]) -> BTreeSet<StoreId> {
 }
 
 fn replicas(state: &State) -> BTreeMap<GroupId, ReplicaFacts> {
-    let damaged = state.problems.iter().filter(|problem| problem.kind == REPLICA_DAMAGED);
+    let damaged =
+        state.problems.iter().filter(|problem| REPLICA_DAMAGED.contains(&problem.kind.as_str()));
     let damaged: BTreeSet<u64> = damaged.filter_map(|it| it.subject.parse().ok()).collect();
     let lacks_log = state.problems.iter().any(|problem| problem.kind == LOG_DAMAGED);
     let facts = |GroupReport { id, replica, .. }: &GroupReport| {

@@ -199,8 +199,7 @@ impl LockService {
         loop {
             let availability = &self.base.access.environment().availability;
             availability.until_unable().await;
-            let is_stalled = availability.inability() == Some(synod_access::Inability::DiskStalled);
-            if is_stalled || self.base.leadership().leader.is_none() {
+            if availability.is_faulty() || self.base.leadership().leader.is_none() {
                 return;
             }
             sleep(self.base.limits.leaderless_grace).await;

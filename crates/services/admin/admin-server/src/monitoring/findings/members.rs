@@ -2,6 +2,7 @@
 
 use super::super::observation::{Observation, ObservedMember};
 use super::{Finding, list};
+use synod_access::MEMBER_QUARANTINED;
 
 /// How far a clock may differ from the others. The measurement is off by at most half of the timeout for reports, and clocks with
 /// NTP agree within milliseconds.
@@ -14,6 +15,9 @@ pub(super) fn down(cluster: &Observation) -> Vec<Finding> {
             let text = format!("Member {name} was added, but its node has never started.");
             let remedy = "Start its node, or withdraw it with `synod member remove`.";
             Finding::new("member-not-started", id, text).remedy(remedy, &["member", "list"])
+        } else if is_quarantined(cluster, &name) {
+            Finding::new("member-down", id, format!("Member {name} is down."))
+                .remedy("It is quarantined, and does not start again.", &["cluster", "events"])
         } else if member.known.is_connected {
             let remedy = "Check whether its process hangs, or its machine is overloaded.";
             Finding::new("member-down", id, format!("Member {name} does not respond."))
@@ -33,19 +37,28 @@ pub(super) fn down(cluster: &Observation) -> Vec<Finding> {
     cluster.members.iter().filter(|member| !cluster.is_up(member.id())).map(finding).collect()
 }
 
+fn is_quarantined(cluster: &Observation, name: &str) -> bool {
+    let mut problems = cluster.reports().flat_map(|(_, state)| &state.problems);
+    problems.any(|problem| problem.kind == MEMBER_QUARANTINED && problem.subject == name)
+}
+
 /// What the members have found themselves.
 pub(super) fn problems(cluster: &Observation) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (member, state) in cluster.reports() {
-        findings.extend(state.problems.iter().map(|problem| Finding {
-            kind: problem.kind.clone().into(),
-            subject: format!("{} {}", member.name(), problem.subject),
-            is_critical: problem.is_critical,
-            text: format!("Member {}: {}", member.name(), problem.text),
-            remedy: problem.remedy.clone().into(),
-            member: member.name(),
-            ..Finding::default()
-        }));
+        for problem in &state.problems {
+            let is_about_another = problem.kind == MEMBER_QUARANTINED;
+            let name = if is_about_another { problem.subject.clone() } else { member.name() };
+            findings.push(Finding {
+                kind: problem.kind.clone().into(),
+                subject: format!("{name} {}", problem.subject),
+                is_critical: problem.is_critical,
+                text: format!("Member {name}: {}", problem.text),
+                remedy: problem.remedy.clone().into(),
+                member: name,
+                ..Finding::default()
+            });
+        }
     }
     findings
 }
