@@ -33,6 +33,8 @@ pub(crate) async fn watch_ability(node: NodeHandle) {
             .any(|group| node.shared.quarantined.borrow().contains(group))
         {
             Some(Inability::Quarantined)
+        } else if node.has_suspended_replica() {
+            Some(Inability::DiskFull)
         } else {
             None
         };

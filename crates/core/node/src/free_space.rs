@@ -1,14 +1,17 @@
 //! Watches whether this node has room for more data: below its quota for streams, and above the reserves of its disk.
 //!
 //! A node stops when its disk is full, and the replicas of a group fill their disks alike. So each node tells the others by gossip
-//! that it lacks room. The leaders of its data groups then refuse appends. Below the last reserve, all members of its groups
-//! refuse every command that adds data.
+//! that it lacks room. A group goes on without it if the others are a majority (`suspension.rs`). Otherwise the leader of a data
+//! group refuses appends, and below the last reserve, all members of a group refuse every command that adds data.
+
+mod suspension;
 
 use crate::handle::NodeHandle;
 use crate::limits::{SPACE_CHECK_INTERVAL, STREAMS_RESERVE_BYTES_DEFAULT};
 use std::time::Duration;
+use suspension::{Need, Suspensions};
 use synod_access::{ClusterKind, LackOfSpace, MemberProblem};
-use synod_consensus::{GroupId, StoreId};
+use synod_consensus::{GroupId, Membership, StoreId};
 use synod_group_host::{Admission, Engines};
 use synod_storage::Space;
 use tokio::time::{Instant, sleep};
@@ -136,6 +139,7 @@ pub(crate) async fn watch_space(node: NodeHandle, limits: StreamLimits) {
     let (mut revision, mut data_groups) = (None, Vec::new());
     let (mut was_low, mut search_at, mut low_at) = (false, Instant::now(), None);
     let mut grace = Grace::default();
+    let mut suspensions = Suspensions::default();
     while let Some(engines) = node.host().engines() {
         let now = Some(node.host().status().meta().reader().revision());
         if std::mem::replace(&mut revision, now) != now {
@@ -144,18 +148,23 @@ pub(crate) async fn watch_space(node: NodeHandle, limits: StreamLimits) {
         let disk = node.measure_disk(&engines);
         let lack = node.measure_space(limits, &data_groups, disk);
         node.admit_by_space(disk, &mut grace);
+        if let Some(disk) = disk {
+            suspensions.review(&node, &data_groups, disk.space);
+        }
         let is_low = disk.is_some_and(Disk::is_low);
         if std::mem::replace(&mut was_low, is_low) != is_low {
             node.host().set_low_on_space(is_low);
         }
         low_at = is_low.then(Instant::now).or(low_at);
         let wants_space = low_at.is_some_and(|at| at.elapsed() < GARBAGE_SEARCH_AFTER_LOW);
-        if wants_space && search_at <= Instant::now() {
+        // A member without room resumes once the other replicas have shrunk.
+        let is_awaited = node.shared.neighbours.lacks_any_disk_space();
+        if (wants_space || is_awaited) && search_at <= Instant::now() {
             engines.search_for_garbage();
             search_at = Instant::now() + GARBAGE_SEARCH_INTERVAL;
         }
         drop(engines);
-        let is_close = is_low && lack != Some(LackOfSpace::Full);
+        let is_close = is_low && (lack != Some(LackOfSpace::Full) || suspensions.is_watching());
         sleep(node.host().clock().until_check(if is_close {
             CLOSE_CHECK_INTERVAL
         } else {
@@ -224,16 +233,16 @@ impl NodeHandle {
         lack
     }
 
-    /// Has this node refuse new data for the groups of all members that are full.
+    /// Has this node refuse new data for the groups that have too few members with room.
     fn admit_by_space(&self, disk: Option<Disk>, grace: &mut Grace) {
-        let is_full = |store| self.lack_of_space(store) == Some(LackOfSpace::Full);
         let has_space_to_delete =
             disk.is_none_or(|it| it.space.free_bytes > it.space.floor_bytes() / 2);
         let is_service = |group| self.service_with_group(group).is_some();
         let streams = self.stream_groups().ok().and_then(|groups| groups.service);
         for group in self.host().groups() {
             let Some(shared) = self.host().status().group(group) else { continue };
-            let mut refuses = shared.with_status(|it| it.group.membership.stores().any(is_full));
+            let membership = shared.with_status(|status| status.group.membership.clone());
+            let mut refuses = !self.has_room(&membership, Need::Records);
             if Some(group) == streams {
                 let is_spared = grace.lasts(refuses, self.host().size_of(group), disk);
                 refuses &= !(is_spared && has_space_to_delete);
@@ -256,12 +265,13 @@ impl NodeHandle {
 
     /// See [`synod_access::Administration::has_space_for_appends`].
     pub(crate) fn have_hosts_space(&self, group: GroupId) -> bool {
-        let has_space = |store| self.lack_of_space(store).is_none();
-        match self.host().status().group(group) {
+        let membership = match self.host().status().group(group) {
             // While the group moves, its old and its new hosts store every message.
-            Some(own) => own.with_status(|it| it.group.membership.stores().all(has_space)),
-            None => self.hosts_of(group).unwrap_or_default().into_iter().all(has_space),
-        }
+            Some(own) => own.with_status(|status| status.group.membership.clone()),
+            None => Membership::of_voters(self.hosts_of(group).unwrap_or_default()),
+        };
+        let is_over_quota = |store| self.lack_of_space(store) == Some(LackOfSpace::Quota);
+        !membership.stores().any(is_over_quota) && self.has_room(&membership, Need::Messages)
     }
 }
 
@@ -271,7 +281,7 @@ fn problem(disk: Disk) -> MemberProblem {
         subject: String::new(),
         is_critical: true,
         text: format!(
-            "Less than {} MiB of the disk are free, so writes that add data to the member's groups are refused.",
+            "Less than {} MiB of the disk are free, so it takes no new data. Writes that depend on it are refused.",
             disk.reserve_bytes() >> 20
         ),
         remedy: "Delete keys and run `etcdctl compaction`, delete files or topics, or enlarge the disk.",

@@ -98,6 +98,14 @@ impl Neighbours {
         self.lock().get(&store)?.as_ref()?.lacks_space
     }
 
+    /// Whether any other member has reached a reserve of its disk.
+    pub(crate) fn lacks_any_disk_space(&self) -> bool {
+        let is_short = |facts: &NodeFacts| {
+            matches!(facts.lacks_space, Some(LackOfSpace::Disk | LackOfSpace::Full))
+        };
+        self.lock().values().flatten().any(is_short)
+    }
+
     /// Whether a living member says that it cannot do its work.
     pub(crate) fn is_unable(&self, store: StoreId) -> bool {
         self.lock().get(&store).and_then(Option::as_ref).is_some_and(|facts| facts.is_unable)

@@ -28,6 +28,8 @@ pub(crate) enum Question {
     Leaders,
     /// Make this group require this version of the rights.
     RequireRights(GroupId, u64),
+    /// How large are your replicas of these groups? From cluster version 5.
+    Sizes(Vec<GroupId>),
 }
 
 pub(super) fn encode_groups<'a>(out: &'a mut Writer, groups: &[GroupId]) -> &'a mut Writer {
@@ -48,6 +50,7 @@ impl Question {
             Self::Pin(groups) => encode_groups(out.u8(4), groups),
             Self::Leaders => out.u8(5),
             Self::RequireRights(group, version) => out.u8(6).u64(group.0).varint(*version),
+            Self::Sizes(groups) => encode_groups(out.u8(7), groups),
         };
         out.into_bytes()
     }
@@ -64,6 +67,7 @@ impl Question {
             4 => decode_groups(&mut fields).map(Self::Pin),
             5 => Ok(Self::Leaders),
             6 => Ok(Self::RequireRights(GroupId(fields.u64()?), fields.varint()?)),
+            7 => decode_groups(&mut fields).map(Self::Sizes),
             other => Err(DecodeError::UnknownTag("question about replicas", other.into())),
         }
     }
@@ -107,6 +111,7 @@ impl NodeHandle {
             Question::Export(group) => return self.send_state(group, stream).await,
             Question::Pin(groups) => return self.pin_for(groups, stream).await,
             Question::Leaders => self.own_leaders().encode(),
+            Question::Sizes(groups) => self.encode_sizes(&groups),
             Question::RequireRights(group, version) => {
                 vec![u8::from(self.require_in(group, version).await.is_ok())].into()
             }
@@ -123,13 +128,14 @@ mod tests {
     /// The bytes of the format's description.
     #[test]
     fn questions_keep_their_format() {
-        let samples: [(_, &[u8]); 6] = [
+        let samples: [(_, &[u8]); 7] = [
             (Question::Report, b"\x01"),
             (Question::PortIsFree(4001), b"\x02\xa1\x1f"),
             (Question::Export(GroupId(17)), b"\x03\x11\0\0\0\0\0\0\0"),
             (Question::Pin(vec![GroupId(17)]), b"\x04\x01\x11\0\0\0\0\0\0\0"),
             (Question::Leaders, b"\x05"),
             (Question::RequireRights(GroupId(17), 300), b"\x06\x11\0\0\0\0\0\0\0\xac\x02"),
+            (Question::Sizes(vec![GroupId(17)]), b"\x07\x01\x11\0\0\0\0\0\0\0"),
         ];
         for (question, bytes) in samples {
             assert_eq!(question.encode(), bytes);

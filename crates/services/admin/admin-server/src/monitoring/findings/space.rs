@@ -65,17 +65,20 @@ pub(super) fn messages(cluster: &Observation) -> Vec<Finding> {
     let finding = |member: &ObservedMember| {
         let (name, lack) = (member.name(), member.known.lacks_space?);
         let has_messages = |it: &KnownGroup| is_of_messages(it) && it.hosts.contains(&member.id());
-        let (cause, remedy) = match lack {
+        let (text, remedy) = match lack {
             LackOfSpace::Quota => (
-                "its messages exceed the quota",
+                format!(
+                    "Producers of the partitions on {name} are refused, because its messages exceed the quota."
+                ),
                 "Delete topics, shorten their retention, or raise --streams-quota-bytes.",
             ),
             LackOfSpace::Disk | LackOfSpace::Full => (
-                "its disk is nearly full",
+                format!(
+                    "Producers that depend on {name} are refused, because its disk is nearly full."
+                ),
                 "Delete topics, shorten their retention, or enlarge the disk.",
             ),
         };
-        let text = format!("Producers of the partitions on {name} are refused, because {cause}.");
         let finding = Finding::new("messages-refused", &name, text).critical().on(name);
         cluster.groups.iter().any(has_messages).then(|| finding.remedy(remedy, &["topic", "list"]))
     };

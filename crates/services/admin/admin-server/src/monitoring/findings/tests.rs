@@ -273,7 +273,7 @@ fn a_data_group_is_named_when_it_lacks_space_or_a_majority() {
     for member in &mut cluster.members[..2] {
         member.known.lacks_space = Some(synod_access::LackOfSpace::Disk);
     }
-    let refused = "!messages-refused: Producers of the partitions on n2 are refused, because its \
+    let refused = "!messages-refused: Producers that depend on n2 are refused, because its \
                    disk is nearly full. [topic list]";
     assert_eq!(cluster.lines(), [refused], "n1 has no partitions");
     cluster.kill(4, 10);

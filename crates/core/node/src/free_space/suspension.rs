@@ -1,0 +1,243 @@
+//! Lets groups go on without a member whose disk is nearly full.
+//!
+//! 1. The member keeps following a group until that has grown by an allowance. So quiet groups keep all their copies, and
+//!    deletions in them still free space here.
+//! 2. Then it suspends its replica. To the group that is a partition, so the leader keeps no log for it.
+//! 3. It resumes when it has room, or when deletions have shrunk the other replicas. It catches up within its reserve.
+//!
+//! # Invariants
+//! - A suspension begins only while the able members with room are a majority, of the group and of the cluster. Otherwise the
+//!   group refuses new data.
+//! - It ends at once if the group has no majority without this member.
+//! - Group 0 is never suspended.
+
+use crate::cluster_version::ClusterVersion;
+use crate::handle::NodeHandle;
+use crate::key_spaces::Question;
+use crate::limits::{ANSWER_TIMEOUT, MEMBERS_CHECK_INTERVAL};
+use crate::members::has_quorum;
+use bytes::Bytes;
+use std::collections::BTreeMap;
+use synod_access::{LackOfSpace, MemberProblem};
+use synod_codec::{Reader, Writer};
+use synod_consensus::{GroupId, Membership, StoreId};
+use synod_storage::Space;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+const PROBLEM: &str = "replica-suspended";
+
+/// What a group stores. Messages stop at an earlier reserve.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Need {
+    Records,
+    Messages,
+}
+
+/// The size of the largest replica of each group among the other able members, in bytes.
+type Sizes = BTreeMap<GroupId, u64>;
+
+/// The replicas of this node for which it has no room.
+#[derive(Default)]
+pub(super) struct Suspensions {
+    shortages: BTreeMap<GroupId, Shortage>,
+    sizes: Sizes,
+    /// At most one.
+    surveys: JoinSet<Sizes>,
+}
+
+/// One such replica. Pure.
+#[derive(Debug)]
+struct Shortage {
+    /// Its size when the shortage began.
+    first_bytes: u64,
+    phase: Phase,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Phase {
+    Following,
+    Suspended,
+    /// Its own size says nothing, because it may have a snapshot beside its old state.
+    Resumed,
+}
+
+impl Shortage {
+    /// Takes the sizes of this replica and, if known, of the others.
+    fn review(&mut self, own_bytes: u64, others_bytes: Option<u64>, space: Space) {
+        let allowance_bytes = space.floor_bytes() / 4;
+        // Many groups may grow at once, and must leave room for catching up.
+        let share_bytes = space.spare_bytes() / 8;
+        let growth = |bytes: u64| bytes.saturating_sub(self.first_bytes);
+        let others_growth = others_bytes.map(growth);
+        // Both with a margin, so that the phase does not change with every flush.
+        let has_shrunk = others_growth.is_some_and(|bytes| bytes <= allowance_bytes / 2);
+        let can_catch_up = space.spare_bytes() > allowance_bytes;
+        self.phase = match self.phase {
+            _ if space.spare_bytes() == 0 => Phase::Suspended,
+            Phase::Following if growth(own_bytes) > allowance_bytes.min(share_bytes) => {
+                Phase::Suspended
+            }
+            Phase::Suspended if has_shrunk && can_catch_up => Phase::Resumed,
+            Phase::Resumed if others_growth > Some(allowance_bytes) => Phase::Suspended,
+            phase => phase,
+        };
+    }
+}
+
+impl Suspensions {
+    /// Whether any replica may have to be suspended at short notice.
+    pub(super) fn is_watching(&self) -> bool {
+        self.shortages.values().any(|shortage| shortage.phase != Phase::Suspended)
+    }
+
+    /// Suspends and resumes replicas.
+    pub(super) fn review(&mut self, node: &NodeHandle, data_groups: &[GroupId], space: Space) {
+        if self.shortages.is_empty() && !node.lacks_room(node.store(), Need::Messages) {
+            return;
+        }
+        let need_of = |group: GroupId| {
+            if data_groups.contains(&group) { Need::Messages } else { Need::Records }
+        };
+        let mut memberships = node.host().status().memberships();
+        memberships.retain(|group, _| {
+            *group != GroupId::META && node.lacks_room(node.store(), need_of(*group))
+        });
+        for (group, _) in self.shortages.extract_if(.., |group, _| !memberships.contains_key(group))
+        {
+            node.set_suspended(group, false);
+        }
+        if let Some(Ok(sizes)) = self.surveys.try_join_next() {
+            self.sizes = sizes;
+        }
+
+        let mut questions = BTreeMap::<StoreId, Vec<GroupId>>::new();
+        for (group, membership) in memberships {
+            let own_bytes = node.host().size_of(group);
+            let shortage = self
+                .shortages
+                .entry(group)
+                .or_insert(Shortage { first_bytes: own_bytes, phase: Phase::Following });
+            shortage.review(own_bytes, self.sizes.get(&group).copied(), space);
+            let is_spared = node.can_be_spared(group, &membership, need_of(group));
+            node.set_suspended(group, is_spared && shortage.phase == Phase::Suspended);
+            if shortage.phase == Phase::Following {
+                // A size from an earlier shortage must not resume it.
+                self.sizes.remove(&group);
+            } else if is_spared {
+                for voter in membership.voters.into_iter().filter(|voter| node.is_able_peer(*voter))
+                {
+                    questions.entry(voter).or_default().push(group);
+                }
+            }
+        }
+        if self.surveys.is_empty() && !questions.is_empty() {
+            self.surveys.spawn(survey_sizes(node.clone(), questions));
+        }
+    }
+}
+
+/// Asks members for the sizes of their replicas, after a pause.
+async fn survey_sizes(node: NodeHandle, questions: BTreeMap<StoreId, Vec<GroupId>>) -> Sizes {
+    sleep(MEMBERS_CHECK_INTERVAL).await;
+    let mut sizes = Sizes::new();
+    for (member, groups) in questions {
+        let asked = node.ask_member(member, Question::Sizes(groups.clone()));
+        let Ok(Ok((answer, _))) = timeout(ANSWER_TIMEOUT, asked).await else { continue };
+        let mut fields = Reader::new(answer);
+        for group in groups {
+            let Ok(bytes) = fields.varint() else { break };
+            let largest = sizes.entry(group).or_default();
+            *largest = bytes.max(*largest);
+        }
+    }
+    sizes
+}
+
+impl NodeHandle {
+    /// The answer to [`Question::Sizes`].
+    pub(crate) fn encode_sizes(&self, groups: &[GroupId]) -> Bytes {
+        let mut out = Writer::new();
+        for group in groups {
+            out.varint(self.host().size_of(*group));
+        }
+        out.into_bytes()
+    }
+
+    fn lacks_room(&self, store: StoreId, need: Need) -> bool {
+        match self.lack_of_space(store) {
+            Some(LackOfSpace::Full) => true,
+            Some(LackOfSpace::Disk) => need == Need::Messages,
+            Some(LackOfSpace::Quota) | None => false,
+        }
+    }
+
+    /// Whether the disks of a group's members allow new data.
+    pub(super) fn has_room(&self, group: &Membership, need: Need) -> bool {
+        if !group.stores().any(|store| self.lacks_room(store, need)) {
+            return true;
+        }
+        // An older release would store everything until its disk is full.
+        let can_suspend = self.cluster_version() >= ClusterVersion::V5;
+        let takes_data = |store| self.is_able(store) && !self.lacks_room(store, need);
+        let cluster = self.host().group_status(GroupId::META).membership;
+        can_suspend && has_quorum(group, &takes_data) && has_quorum(&cluster, &takes_data)
+    }
+
+    /// Whether this node's replica may be suspended. One that is behind already leaves deletions to others, even if they are full.
+    fn can_be_spared(&self, group: GroupId, membership: &Membership, need: Need) -> bool {
+        if self.host().status().group(group).is_some_and(|replica| replica.is_suspended()) {
+            return has_quorum(membership, &|store| self.is_able_peer(store));
+        }
+        self.has_room(membership, need)
+    }
+
+    pub(crate) fn has_suspended_replica(&self) -> bool {
+        let status = self.host().status();
+        let mut replicas = self.host().groups().into_iter().filter_map(|group| status.group(group));
+        replicas.any(|replica| replica.is_suspended())
+    }
+
+    fn set_suspended(&self, group: GroupId, is_suspended: bool) {
+        let problems = &self.shared.environment.problems;
+        if !is_suspended {
+            problems.clear(PROBLEM, &group.0.to_string());
+        }
+        let Some(replica) = self.host().status().group(group) else { return };
+        if is_suspended && !replica.is_suspended() {
+            problems.raise(MemberProblem {
+                kind: PROBLEM,
+                subject: group.0.to_string(),
+                is_critical: true,
+                text: format!("It has no room for {}, so new data of that group lacks a copy. It sends its clients to other members.", self.describe_group(group)),
+                remedy: "Delete data, or enlarge the disk. Until the member has caught up, stop no other one.",
+            });
+        }
+        replica.set_suspended(is_suspended);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_replica_follows_within_its_allowance_and_resumes_after_deletions() {
+        let mut shortage = Shortage { first_bytes: 1000 << 20, phase: Phase::Following };
+        let mut phase_at = |own_mib: u64, others_mib: Option<u64>, free_mib: u64| {
+            let space = Space { free_bytes: free_mib << 20, total_bytes: 100 << 30 };
+            shortage.review(own_mib << 20, others_mib.map(|mib| mib << 20), space);
+            shortage.phase
+        };
+        assert_eq!(phase_at(1032, None, 500), Phase::Following);
+        assert_eq!(phase_at(1033, None, 500), Phase::Suspended);
+        assert_eq!(phase_at(1000, None, 500), Phase::Suspended);
+        assert_eq!(phase_at(1033, Some(1020), 500), Phase::Suspended);
+        assert_eq!(phase_at(1033, Some(200), 500), Phase::Resumed);
+        assert_eq!(phase_at(1233, Some(200), 300), Phase::Resumed, "it receives a snapshot");
+        assert_eq!(phase_at(1233, Some(200), 128), Phase::Suspended, "the floor is reached");
+        assert_eq!(phase_at(1033, Some(200), 150), Phase::Suspended);
+        assert_eq!(phase_at(1033, Some(200), 500), Phase::Resumed);
+        assert_eq!(phase_at(1033, Some(1033), 500), Phase::Suspended);
+    }
+}
