@@ -106,6 +106,13 @@ impl Call {
         leadership
     }
 
+    /// Refuses a request at once if it would wait for a leader in vain, so that the client tries another member.
+    fn check_may_get_leader(&self) -> Result<(), Status> {
+        let is_in_vain = self.access.environment().availability.is_unable()
+            && self.leadership().leader.is_none();
+        if is_in_vain { Err(Error::NoLeader.into()) } else { Ok(()) }
+    }
+
     /// The cluster's members.
     pub(crate) fn members(&self) -> Vec<Member> {
         self.access.members()
@@ -148,6 +155,7 @@ impl Call {
     pub async fn propose(&self, command: Command) -> Result<(Reply, Revision), Status> {
         let mut intent_retry = IntentRetry::new(self.limits.intent_timeout);
         loop {
+            self.check_may_get_leader()?;
             let applied = self.access.propose(&command).await.map_err(failure)?;
             match applied.result {
                 Ok(reply) => return Ok((reply, applied.revision)),
@@ -218,6 +226,7 @@ impl Call {
 
     /// Waits until the local state is recent enough for a linearizable read.
     pub async fn linearize(&self) -> Result<(), Status> {
+        self.check_may_get_leader()?;
         self.access.linearize().await.map_err(failure)
     }
 
