@@ -23,6 +23,7 @@ LABELLED = {
     "cluster status": ("MEMBER", r"[0-9a-f]+\tn1\t\d+\t\d+\tdone\n"),
     "cluster upgrade": ("VERSION", r"\d+\n"),
     "cluster copies": ("COPIES", r"3\t\d\t.*\n"),
+    "cluster verify": ("GROUP", r"(\d+\t.+\t\d+\tequal\n)+"),
     "cluster nodes": ("NAME", r"n1\talive\t.*\n"),
     "topic list": ("TOPIC", r"orders\t\d+\t0\t\d+\n"),
     f"files ls {BUCKET}": ("MODIFIED", rf"\S+\t\d+\t{BUCKET}/object\n"),

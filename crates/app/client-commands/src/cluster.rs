@@ -6,6 +6,7 @@ mod events;
 pub(crate) mod health;
 pub(crate) mod monitoring;
 mod placement;
+mod verify;
 
 use crate::{Bootstrap, DataDirectoryCommands, Token};
 use clap::Subcommand;
@@ -92,6 +93,9 @@ pub enum Cluster {
     /// Show or set how many copies of all data the cluster keeps: 3 or 5
     #[command(after_help = copies::HELP)]
     Copies(copies::Copies),
+    /// Compare the contents of all replicas now
+    #[command(after_help = verify::HELP)]
+    Verify,
     /// Show which key spaces a rebalance would move
     #[command(after_help = PLAN_HELP)]
     Plan,
@@ -128,6 +132,7 @@ impl Cluster {
             Self::Status => status(endpoints).await,
             Self::Upgrade => upgrade(endpoints).await.map(Report::labelled),
             Self::Copies(copies) => copies.run(endpoints).await,
+            Self::Verify => verify::run(endpoints).await,
             Self::Plan => placement::plan(endpoints).await,
             Self::Apply => placement::apply(endpoints).await,
             Self::Events(events) => events.run(endpoints).await,

@@ -31,6 +31,7 @@ mod key_spaces;
 mod limits;
 mod locks;
 mod monitoring;
+mod replicas;
 mod sagas;
 mod server;
 mod service;

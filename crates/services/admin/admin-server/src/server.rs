@@ -10,6 +10,7 @@ use crate::key_spaces::KeySpaces;
 use crate::limits::TRANSACTION_PARTS_OF_FULL_SIZE;
 use crate::locks::Locks;
 use crate::monitoring::{Monitor, Monitoring};
+use crate::replicas::Replicas;
 use crate::service::{RunningServices, limited};
 use crate::setup::Setup;
 use crate::transactions::Transactions;
@@ -22,6 +23,7 @@ use synod_api::synod::backup::v1::backup_server::BackupServer;
 use synod_api::synod::broadcast::v1::broadcasts_server::BroadcastsServer;
 use synod_api::synod::clock::v1::clock_server::ClockServer;
 use synod_api::synod::cluster::v1::cluster_server::ClusterServer;
+use synod_api::synod::cluster::v1::replicas_server::ReplicasServer;
 use synod_api::synod::keyspace::v1::key_spaces_server::KeySpacesServer;
 use synod_api::synod::lock::v1::locks_server::LocksServer;
 use synod_api::synod::monitoring::v1::backup_records_server::BackupRecordsServer;
@@ -71,6 +73,7 @@ fn add_services(
         .add_service(limited!(base, BroadcastsServer, Broadcasts(base.clone())))
         .add_service(limited!(base, ClockServer, Clock(base.clone())))
         .add_service(limited!(base, ClusterServer, Cluster(base.clone(), ports)))
+        .add_service(limited!(base, ReplicasServer, Replicas(base.clone())))
         .add_service(limited!(base, KeySpacesServer, KeySpaces(base.clone())))
         .add_service(limited!(base, LocksServer, Locks(locks.clone())))
         .add_service(limited!(base, MonitoringServer, Monitoring { base: base.clone(), monitor }))

@@ -176,6 +176,7 @@ const ROUTES: &[Route] = &[
     ("synod.cluster.v1.Cluster/Ports", &[], Login),
     ("synod.cluster.v1.Cluster/Status", &[], Login),
     ("synod.cluster.v1.Cluster/Upgrade", &[], Root),
+    ("synod.cluster.v1.Replicas/Verify", &[], Root),
     // This server has no files. The tests of `synod files` cover the rights to buckets and keys.
     ("synod.files.v1.Files/AbortUpload", &[], Login),
     ("synod.files.v1.Files/ChangeBucket", &[], Login),
