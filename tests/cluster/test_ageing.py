@@ -203,6 +203,7 @@ class Ageing:
                     print(f"  {time.monotonic() - began:4.0f} s  day {number}", flush=True)
             for kind in kinds:
                 kind.check_old_clients(days)
+            self.cluster.expect_equal_replicas()
         return weeks
 
 

@@ -1,7 +1,6 @@
 """One member fails in part or whole, and the clients of every protocol go on with the others."""
 
 import contextlib
-import json
 import signal
 import subprocess
 import time
@@ -12,7 +11,7 @@ import pytest
 from tests.backups.stores import second_synod
 from tests.cluster.default_clients import Writer, writing
 from tests.harness.checks import eventually, expect, expect_in_time, need, wait_for
-from tests.harness.cluster import Cluster
+from tests.harness.cluster import DISK_BYTES, Cluster
 from tests.harness.network import Network, ip
 from tests.harness.paths import TESTS
 from tests.harness.run import Run
@@ -69,6 +68,13 @@ def disk_hung(cluster: Cluster, name: str) -> Iterator[None]:
     marker.unlink()
 
 
+@contextlib.contextmanager
+def disk_full(cluster: Cluster, name: str) -> Iterator[None]:
+    # Below the floor, so that all its replicas are suspended at once.
+    with cluster.ballast(name, free_bytes=DISK_BYTES // 20):
+        yield
+
+
 def start_on_disks_that_can_hang(cluster: Cluster) -> None:
     need("cc")
     library = cluster.directory / "hanging_disk.so"
@@ -82,9 +88,7 @@ def start_on_disks_that_can_hang(cluster: Cluster) -> None:
 
 
 def is_reported_as_stalled(cluster: Cluster, name: str, at: str) -> bool:
-    ended = cluster.attempt("--output=json", "cluster", "health", at=at)
-    findings = json.loads(ended.stdout or "{}").get("findings", [])
-    return any(it["kind"] == "disk-stalled" and f"Member {name}:" in it["text"] for it in findings)
+    return any(f"Member {name}:" in text for text in cluster.findings("disk-stalled", at=at))
 
 
 def await_writes(writers: dict[str, list[Writer]], count: int) -> None:
@@ -97,11 +101,14 @@ def await_writes(writers: dict[str, list[Writer]], count: int) -> None:
     eventually(have_written)
 
 
-@pytest.mark.parametrize("fault", [killed, vanished, paused, isolated, link_cut, disk_hung])
+@pytest.mark.parametrize("fault", [killed, vanished, paused, isolated, link_cut, disk_hung, disk_full])
 def test_clients_go_on(run: Run, fault: Fault) -> None:
     """The leader of files has the fault. Prints the longest pause of each protocol's clients."""
     with run.nodes(ports=PORTS, network=Network(), user=None) as cluster:
-        start_on_disks_that_can_hang(cluster)
+        if fault is disk_full:
+            cluster.start_on_small_disks()
+        else:
+            start_on_disks_that_can_hang(cluster)
         with writing(cluster) as writers:
             await_writes(writers, 3)
             groups = eventually(lambda: cluster.read("cluster", "health"))["groups"]
@@ -113,6 +120,7 @@ def test_clients_go_on(run: Run, fault: Fault) -> None:
             run.say(f"{fault.__name__}: " + ", ".join(f"{name} {pause:.1f} s" for name, pause in pauses.items()))
             eventually(lambda: cluster.run("put", "back", victim, at=victim))
         eventually(lambda: cluster.run("cluster", "health"))
+        cluster.expect_equal_replicas()
 
 
 def test_backups_leave_a_hung_disk(run: Run) -> None:

@@ -4,6 +4,7 @@ After each step, every node must serve all data, refuse clients without rights o
 """
 
 import contextlib
+import os
 import re
 import shlex
 import subprocess
@@ -25,7 +26,7 @@ from tests.cluster.lifecycle_data import (
     Tables,
     Topics,
 )
-from tests.harness.cargo import SECOND_RELEASE, release
+from tests.harness.cargo import FOURTH_RELEASE, SECOND_RELEASE, release
 from tests.harness.checks import Failed, eventually, expect, need
 from tests.harness.cluster import EXISTING, MASTER_KEY_FILE, Cluster
 from tests.harness.run import Run
@@ -60,6 +61,7 @@ class Lifecycle:
         self.feeds = next(kind for kind in self.kinds if isinstance(kind, Feeds))
         self.tables = next(kind for kind in self.kinds if isinstance(kind, Tables))
         self.names, self.writes = cluster.members, 0
+        self.has_newest_version = first == cluster.synod
         self.began = time.monotonic()
 
     def check(self, step: str, *, writes: bool = True) -> None:
@@ -73,6 +75,8 @@ class Lifecycle:
             for kind in self.kinds:
                 kind.write(self.writes)
             self.writes += 1
+        if self.has_newest_version:
+            self.cluster.expect_equal_replicas()
         print(f"  {time.monotonic() - self.began:4.0f} s  {step}", flush=True)
 
     def is_healthy(self) -> None:
@@ -129,12 +133,16 @@ class Lifecycle:
         self.exchange(self.old, "n1", "n5")
         self.check("two nodes have gone back")
         self.exchange(self.new, "n1", "n5")
-        expect(eventually(lambda: self.cluster.run("cluster", "upgrade")) == "4\n", "the new version is not 4")
+        self.raise_version()
+
+    def raise_version(self) -> None:
+        expect(eventually(lambda: self.cluster.run("cluster", "upgrade")) == "5\n", "the new version is not 5")
+        self.has_newest_version = True
         self.cluster.run("cluster", "status", at="n2")
         self.cluster.stop("n2")
         self.cluster.launch("n2", self.old)
         expect(self.cluster.processes.pop("n2").wait(60) == UNKNOWN_FORMAT,
-               f"{SECOND_RELEASE} opens an upgraded directory")
+               "the older release opens an upgraded directory")
         self.start(self.new, "n2")
         self.check("the cluster version is raised")
 
@@ -295,6 +303,24 @@ def test_whole(run: Run) -> None:
                      life.replace_member, life.replace_all_disks, life.restore_key_space, life.restore_from_store,
                      life.restore_cluster, life.schedule_backups, life.recover):
             step()
+
+
+@pytest.mark.timeout(3600)
+def test_mixed_with_fourth_release(run: Run) -> None:
+    """Both releases apply every kind of data, and reopen each other's directories. Their replicas compare as equal."""
+    # As a plain path, because it has all ports.
+    released = os.path.abspath(release(FOURTH_RELEASE))
+    with second_synod(run.synod, run.directory) as store, run.secure_nodes(size=3) as cluster:
+        life = Lifecycle(cluster, released, store)
+        life.start(released, *life.names)
+        life.exchange(life.new, "n1")
+        life.check("one node of three is new")
+        cluster.is_refused("cluster", "verify", at="n1")
+        life.exchange(life.new, "n2")
+        life.exchange(released, "n1")
+        life.check("another node is new, and the first has gone back")
+        life.exchange(life.new, "n1", "n3")
+        life.raise_version()
 
 
 @pytest.mark.smoke

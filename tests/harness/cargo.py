@@ -16,6 +16,7 @@ from tests.harness.paths import INSTALLS, ROOT, TARGET
 from tests.harness.processes import output_of
 
 FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE = "910b49d", "61394d7", "cedfb914"
+FOURTH_RELEASE = "509fc4cc"
 # The packages with code for the engine. `.ci/run` builds the same selection.
 WITH_ENGINE = ("--package=synod-compute", "--package=synod-compute-commands", "--package=synod-server",
                "--package=synod-postgres-server", "--package=synod", "--features=synod/compute")

@@ -3,6 +3,7 @@
 import contextlib
 import dataclasses
 import json
+import os
 import pathlib
 import secrets
 import shutil
@@ -272,6 +273,15 @@ class Cluster:
         self.await_ready(*self.members)
         self.await_files()
 
+    @contextlib.contextmanager
+    def ballast(self, name: str, free_bytes: int) -> Iterator[None]:
+        """Another program takes all of a node's small disk except for so many bytes."""
+        disk = pathlib.Path(f"/proc/{self.processes[name].pid}/cwd/{name}")
+        with open(disk / "ballast", "wb") as file:
+            os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(disk).free - free_bytes)
+        yield
+        (disk / "ballast").unlink()
+
     def relaunch(self, name: str) -> None:
         """Starts a node again with its last binary, and does not wait for it."""
         self.launch(name, self.binaries[name])
@@ -432,6 +442,21 @@ class Cluster:
         """Removes a member, even if a kill interrupts that. Its node ends by itself."""
         self.repeat("member", "remove", name, until=lambda: not self.is_listed(name))
         self.members = [it for it in self.members if it != name]
+
+    def findings(self, kind: str, **options: Any) -> list[str]:
+        """The texts of the findings of one kind in the cluster's health."""
+        ended = self.attempt("--output=json", "cluster", "health", **options)
+        return [it["text"] for it in json.loads(ended.stdout or "{}").get("findings", []) if it["kind"] == kind]
+
+    def expect_equal_replicas(self) -> None:
+        """Waits until all replicas can be compared. A difference fails at once."""
+        def compare() -> None:
+            ended = self.attempt("--output=json", "cluster", "verify")
+            if any(it["differing"] or it["disputed"] for it in json.loads(ended.stdout or "{}").get("groups", [])):
+                raise Fatal(f"replicas differ: {ended.stdout}")
+            expect(ended.returncode == 0, f"not all replicas were compared: {ended.stdout}{ended.stderr}")
+
+        eventually(compare)
 
     # Files
 

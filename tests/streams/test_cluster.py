@@ -2,6 +2,7 @@
 
 import collections
 import contextlib
+import contextlib
 import json
 import os
 import shutil
@@ -229,26 +230,26 @@ def test_retention_under_load(run: Run) -> None:
 
 
 def test_full_disk(run: Run) -> None:
-    """A producer at full speed is refused in time also if only a follower's disk fills up, and nothing else is."""
+    """A producer at full speed is refused in time also if only the followers' disks fill up, and nothing else is."""
     # How soon the leader hears of it depends on the phases of the nodes' timers.
     for _ in range(run.scaled(8)):
-        fill_a_follower(run)
+        fill_the_followers(run)
 
 
-def fill_a_follower(run: Run) -> None:
+def fill_the_followers(run: Run) -> None:
     # The default for a disk of this size.
     with streams_nodes(run, f"--streams-reserve-bytes={DISK_BYTES // 4}") as cluster:
         cluster.start_on_small_disks()
         brokers = cluster.brokers()
         create_topic(brokers, "bulk")
-        follower = next(it for it in cluster.members if cluster.broker(it) not in leaders(brokers, "bulk"))
-        ballast = f"/proc/{cluster.processes[follower].pid}/cwd/{follower}/ballast"
-        with open(ballast, "wb") as file:
-            os.posix_fallocate(file.fileno(), 0, DISK_BYTES // 3)
+        followers = [it for it in cluster.members if cluster.broker(it) not in leaders(brokers, "bulk")]
+        ballasts = contextlib.ExitStack()
+        for follower in followers:
+            ballasts.enter_context(cluster.ballast(follower, free_bytes=DISK_BYTES * 2 // 3))
         codes: collections.Counter[int] = collections.Counter()
 
         def stays_refused() -> None:
-            """The follower regains some space when it truncates its log, and then takes messages again."""
+            """A follower regains some space when it truncates its log, and then takes messages again."""
             codes.update(flood(cluster, "bulk", DISK_BYTES))
             expect("messages-refused" in findings(cluster), "there is no finding")
 
@@ -261,5 +262,19 @@ def fill_a_follower(run: Run) -> None:
             expect(connection.commit("g", "bulk", 1) == 0, "offsets are refused")
         cluster.run("put", "key", "value", at=follower)
         run.say(f"refused after {codes[0] * MESSAGE_BYTES // MIB} MiB; {free_bytes(cluster) // MIB} MiB are free")
-        os.remove(ballast)
+        ballasts.close()
         eventually(lambda: fill(cluster, "bulk", MIB))
+
+
+def test_one_full_disk(run: Run) -> None:
+    """A producer writes more than one follower has room for, without an error. Deleting the topic heals that one."""
+    with streams_nodes(run) as cluster:
+        cluster.start_on_small_disks(2048 * MIB)
+        create_topic(cluster.brokers(), "bulk")
+        follower = next(it for it in cluster.members if cluster.broker(it) not in leaders(cluster.brokers(), "bulk"))
+        with cluster.ballast(follower, free_bytes=600 * MIB):
+            fill(cluster, "bulk", 700 * MIB)
+            expect("replica-suspended" in findings(cluster), "there is no finding")
+            cluster.run("topic", "delete", "bulk")
+            eventually(lambda: expect(not {"replica-suspended", "messages-refused"} & set(findings(cluster)), "no room"))
+            cluster.expect_equal_replicas()

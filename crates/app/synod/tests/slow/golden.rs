@@ -1,4 +1,4 @@
-//! Every release opens the sample of a data directory that `docs/format/cluster-version.md` describes.
+//! Every release opens the samples of data directories that `docs/format/cluster-version.md` describes.
 
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
@@ -10,13 +10,20 @@ use std::process::Command;
 use synod_testkit::address;
 use synod_testkit::synod_binary;
 
-const SAMPLE: &str = "tests/golden/version-4.tar.gz";
-
 #[test]
 fn a_data_directory_of_version_4_opens_whole() {
+    opens_whole("tests/golden/version-4.tar.gz");
+}
+
+#[test]
+fn a_data_directory_of_version_5_opens_whole() {
+    opens_whole("tests/golden/version-5.tar.gz");
+}
+
+fn opens_whole(sample: &str) {
     let mut cluster = Cluster::plan("raft", &["n1"]);
     let directory = cluster.directory.path().to_owned();
-    let unpacked = Command::new("tar").args(["-xzf", SAMPLE, "-C"]).arg(&directory).status();
+    let unpacked = Command::new("tar").args(["-xzf", sample, "-C"]).arg(&directory).status();
     assert!(unpacked.unwrap().success());
     let (mut arguments, broker) = (cluster.arguments(0), address::free().to_string());
     arguments.retain(|it| !it.starts_with("--initial-cluster="));
