@@ -200,7 +200,7 @@ def test_full_disk(run: Run) -> Steps:
             disk = pathlib.Path(f"/proc/{cluster.processes['n3'].pid}/cwd/n3")
             free_bytes = shutil.disk_usage(disk).free
             with open(disk / "filler", "wb") as filler:
-                # Below the reserve for files, but above the last one, at which all members would refuse the file.
+                # Below the reserve for files, but above the last one.
                 os.posix_fallocate(filler.fileno(), 0, free_bytes - RESERVE_BYTES * 3 // 4)
                 eventually(lambda: expect(cluster.stores()["n3"]["condition"] == "full", "n3 is not full"))
                 cluster.gateway("n1").store(f"{BUCKET}/missed", Content("missed", 200 * KIB))

@@ -2,7 +2,6 @@
 
 import collections
 import contextlib
-import contextlib
 import json
 import os
 import shutil
@@ -276,5 +275,6 @@ def test_one_full_disk(run: Run) -> None:
             fill(cluster, "bulk", 700 * MIB)
             expect("replica-suspended" in findings(cluster), "there is no finding")
             cluster.run("topic", "delete", "bulk")
-            eventually(lambda: expect(not {"replica-suspended", "messages-refused"} & set(findings(cluster)), "no room"))
+            of_full_disk = {"replica-suspended", "messages-refused"}
+            eventually(lambda: expect(of_full_disk.isdisjoint(findings(cluster)), "the follower still has no room"))
             cluster.expect_equal_replicas()

@@ -1,8 +1,6 @@
 """What a topic keeps, and where consumers begin."""
 
 import contextlib
-import os
-import shutil
 import time
 from typing import Any
 
@@ -220,17 +218,16 @@ def test_seek(run: Run) -> None:
 
 
 def test_drain_on_full_disk(run: Run) -> None:
-    """While a member refuses all new data, a new consumer group reads a topic, and its retention can be shortened."""
+    """While two members refuse all new data, a new consumer group reads a topic, and its retention can be shortened."""
     calls = library("confluent_kafka.admin")
-    with streams_nodes(run) as cluster:
+    with streams_nodes(run) as cluster, contextlib.ExitStack() as ballasts:
         cluster.start_on_small_disks()
         brokers = cluster.brokers()
         create_topic(brokers, "bulk")
         with leader(brokers, "bulk") as connection:
             eventually(lambda: expect(connection.produce("bulk", batch([b"old"]))[0] == 0, "nothing is written"))
-        directory = f"/proc/{cluster.processes['n3'].pid}/cwd/n3"
-        with open(f"{directory}/ballast", "wb") as file:
-            os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(directory).free - DISK_BYTES // 10)
+        for member in ("n2", "n3"):
+            ballasts.enter_context(cluster.ballast(member, free_bytes=DISK_BYTES // 10))
         for member in cluster.members:
             eventually(lambda: cluster.is_refused("put", "key", "value", at=member))
         settings = {"bootstrap.servers": brokers, "group.id": "new", "auto.offset.reset": "earliest", "log_level": 0}

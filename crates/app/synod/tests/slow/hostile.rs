@@ -284,11 +284,12 @@ async fn put_once_there_is_space(node: &mut Clients, written: &mut Written, key:
     written.insert(key.to_owned(), "room".to_owned());
 }
 
-/// Only one member has a small disk, and the writes go to another one.
+/// Two members have small disks, and the writes go to the third.
 #[tokio::test(flavor = "multi_thread")]
 async fn keys_are_refused_before_a_disk_is_full_and_deleting_them_makes_space() {
     let mut cluster = Cluster::plan(PROTOCOLS[0], &["n1", "n2", "n3"]);
     let Some(_disk) = SmallDisk::mount(&cluster.nodes[0].data, 128) else { return };
+    let Some(_other_disk) = SmallDisk::mount(&cluster.nodes[2].data, 128) else { return };
     cluster.start_all();
     cluster.leader().await;
     let (mut node, value) = (cluster.clients(1).await, "v".repeat(100 << 10));

@@ -14,7 +14,7 @@ use synod_catalog::{DataGroups, Service, ServiceGroups, Storage, StreamGroups};
 use synod_consensus::{GroupId, LogIndex, Protocol};
 use synod_kafka_rules::STREAMS;
 use synod_mvcc::SnapshotChunk;
-use synod_node::{Node, RestoredService, RestoredState};
+use synod_node::{ClusterVersion, Node, NodeConfig, RestoredService, RestoredState};
 use tokio::time::sleep;
 
 const META: Context = Context::new(GroupId::META);
@@ -123,11 +123,31 @@ async fn every_data_group_requires_a_change_of_rights_before_it_returns_also_on_
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn appends_need_a_majority_with_space() {
+    let env = TestEnv::new(&["a", "b", "c"], Protocol::Raft);
+    let reserve_of = |name: &str| Some(if name == "c" { u64::MAX } else { 0 });
+    let mut nodes =
+        env.start_all(|config| config.streams.reserve_bytes = reserve_of(&config.name)).await;
+    let group = create(&nodes["a"], 3).await.data[0];
+    let handle = nodes["a"].handle();
+    until(|| handle.overview().unwrap().members.iter().any(|member| member.lacks_space.is_some()))
+        .await;
+    until(|| handle.has_space_for_appends(group)).await;
+    nodes.remove("b").unwrap().stop().await;
+    until(|| !handle.has_space_for_appends(group)).await;
+    stop_all(nodes).await;
+}
+
+/// Before version 5, one such member stops the appends.
+#[tokio::test(flavor = "multi_thread")]
 async fn every_node_knows_which_groups_are_on_a_member_without_space() {
     let env = TestEnv::new(&["a", "b", "c", "d"], Protocol::Raft);
     let reserve_of = |name: &str| Some(if name == "d" { u64::MAX } else { 0 });
-    let nodes =
-        env.start_all(|config| config.streams.reserve_bytes = reserve_of(&config.name)).await;
+    let configure = |config: &mut NodeConfig| {
+        config.founding_version = ClusterVersion::V4;
+        config.streams.reserve_bytes = reserve_of(&config.name);
+    };
+    let nodes = env.start_all(configure).await;
     let (groups, full) = (create(&nodes["a"], 4).await, nodes["d"].handle());
     for group in groups.data {
         let is_on_full =
