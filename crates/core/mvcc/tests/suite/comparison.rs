@@ -1,5 +1,7 @@
 //! The hashes by which nodes compare replicas.
 
+#![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
+
 use crate::common;
 use crate::common::generate::command;
 use crate::common::rig::{Rig, Step};

@@ -1,9 +1,9 @@
 //! Tests of the whole key space, next to its reference model.
 
 mod common;
-mod comparison;
 
 mod command_codec;
+mod comparison;
 mod counts;
 mod decisions;
 mod delta;
