@@ -25,6 +25,8 @@ def probe(cluster: Cluster, name: str, page: str) -> int:
 
 def lose_writes(cluster: Cluster) -> None:
     """n3 forgets what it has committed with n4 and n5, and goes on with n1 and n2."""
+    # If n3 lost the whole group of files, it would notice that and stop.
+    wait_for("files have a group", lambda: len(cluster.read("cluster", "health")["groups"]) == 3)
     cluster.expect_equal_replicas()
     cluster.kill("n1", "n2", "n3")
     earlier = shutil.copytree(cluster.directory / "n3", cluster.directory / "earlier")

@@ -67,7 +67,9 @@ async fn expect_stop(env: &TestEnv, nodes: &mut Nodes, name: &str) {
     stop(nodes, name).await;
     until(|| nodes.values().any(|node| reports(node, "member-quarantined"))).await;
     assert!(matches!(env.start(name).await.unwrap_err().cause, StartErrorCause::Quarantined(_)));
-    assert!(nodes.values().all(|node| node.handle().stop_reason().is_none()));
+    for (name, node) in nodes {
+        assert_eq!(node.handle().stop_reason(), None, "{name}");
+    }
 }
 
 /// `c` loses writes that it has committed with `a`, and then commits others with `b`.
@@ -75,6 +77,10 @@ async fn split_history(protocol: Protocol, lost_writes: usize, later_writes: usi
     let env = TestEnv::new(&["a", "b", "c"], protocol);
     let mut nodes = env.start_all(|_| {}).await;
     prepare(&nodes, GROUP).await;
+    // If `c` lost the whole group of files, it would notice that and stop.
+    for node in nodes.values() {
+        until_hosted(node, GroupId::FIRST_CREATED).await;
+    }
     stop(&mut nodes, "b").await;
     stop(&mut nodes, "c").await;
     copy(&env.data("c"), &env.data("earlier"));
