@@ -82,6 +82,22 @@ def test_lost_majority(run: Run) -> None:
         expect_usable(cluster, items, items)
 
 
+def test_keys_outlast_items(run: Run) -> None:
+    """A table that grows without end is refused while keys are not. It goes on once it has room."""
+    with run.nodes(f"--files-reserve-bytes={64 * MIB}", ports=("s3", "dynamodb"), size=1) as cluster:
+        cluster.start_on_small_disks(400 * MIB)
+        client = dynamo(cluster)
+        client.create("events", "id:S")
+        with cluster.ballast("n1", free_bytes=140 * MIB):
+            with pytest.raises(Refused, match="LimitExceededException.*disk"):
+                for number in range(1400):
+                    client.put("events", item(id=str(number), body=run.chance.randbytes(50_000).hex()))
+            assert cluster.findings("services-refused")
+            cluster.run("put", "leader", "me")
+            client.call("DeleteItem", TableName="events", Key=item(id="0"))
+        eventually(lambda: client.put("events", item(id="0")))
+
+
 def test_full_disk(run: Run) -> None:
     """While another program fills the disks, puts are refused, and reads and deletions work."""
     with run.nodes(f"--files-reserve-bytes={64 * MIB}", ports=("s3", "dynamodb"), size=2) as cluster:

@@ -191,6 +191,11 @@ pub struct StartFlags {
     #[arg(long, value_parser = parse_size, value_name = "BYTES")]
     pub(crate) streams_reserve_bytes: Option<u64>,
 
+    /// Free space of the disk, in bytes, below which items and sagas are refused, so that keys keep
+    /// room [default: in a new cluster 1 GiB, or a quarter of a smaller disk]
+    #[arg(long, value_parser = parse_size, value_name = "BYTES")]
+    pub(crate) services_reserve_bytes: Option<u64>,
+
     /// Time within which 99% of small writes should be synced on this node. While they take longer,
     /// large values, uploads, messages, flushes and merges are slowed down; 0 always slows them down
     /// beside small writes

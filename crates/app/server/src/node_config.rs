@@ -66,6 +66,7 @@ pub(crate) fn node_config(
         relay_policy: plan.relay_policy,
         quota_bytes: plan.quota_bytes,
         streams: plan.stream_limits,
+        services_reserve_bytes: plan.services_reserve_bytes,
         pacing: plan.pacing,
         memory: plan.memory,
         tuning: plan.tuning,

@@ -73,6 +73,7 @@ pub struct Plan {
     pub(crate) consensus: Option<Protocol>,
     pub(crate) quota_bytes: Option<u64>,
     pub(crate) stream_limits: synod_node::StreamLimits,
+    pub(crate) services_reserve_bytes: Option<u64>,
     pub(crate) pacing: PacerOptions,
     /// What is left of `--memory-bytes` beside SQL and MapReduce.
     pub(crate) memory: Budget,
@@ -228,6 +229,7 @@ impl Plan {
                 quota_bytes: Some(flags.streams_quota_bytes).filter(|bytes| *bytes > 0),
                 reserve_bytes: flags.streams_reserve_bytes,
             },
+            services_reserve_bytes: flags.services_reserve_bytes,
             pacing: PacerOptions {
                 share_percent_min: flags.bulk_share_min,
                 latency_target: flags.write_latency_target,

@@ -1,6 +1,8 @@
 //! What every service of a node shares, whichever group it uses.
 
 use crate::{Availability, MemberProblems, SharedHistoryReader, SharedJudge};
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use synod_clock::ClusterClock;
 use synod_memory::Memory;
 
@@ -21,6 +23,10 @@ pub enum ClusterKind {
 pub struct Environment {
     /// How the cluster began.
     pub kind: ClusterKind,
+    /// The cluster version with which it began.
+    pub first_version: u32,
+    /// The free space of this node's disk below which services take no new data, in bytes. It grows with the engines.
+    pub services_reserve_bytes: Arc<AtomicU64>,
     /// The cluster time.
     pub clock: ClusterClock,
     /// What is wrong with this member.
@@ -33,4 +39,12 @@ pub struct Environment {
     pub history_reader: SharedHistoryReader,
     /// The memory for the requests and responses of clients.
     pub memory: Memory,
+}
+
+impl Environment {
+    /// Whether the cluster has the defaults of a version that delete or refuse more than those before.
+    #[must_use]
+    pub fn has_defaults_of(&self, version: u32) -> bool {
+        self.kind != ClusterKind::Upgraded && self.first_version >= version
+    }
 }

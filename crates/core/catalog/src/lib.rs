@@ -69,7 +69,7 @@ pub use safety::{
     StoreFacts, Survey, Verdict,
 };
 pub use service::{
-    Creation, DataGroups, Fit, GroupLabel, GroupNames, Loss, Pinning, Service, Storage,
+    Creation, DataGroups, Fit, GroupLabel, GroupNames, Loss, Pinning, Reserve, Service, Storage,
 };
 pub use service_groups::{LabelledGroup, ServiceGroups, unknown_service};
 pub use sizes::{group_size, group_sizes, note_size};

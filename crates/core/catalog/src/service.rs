@@ -21,6 +21,8 @@ pub struct Service {
     pub history: Duration,
     /// Where its data is. Backup, restore, recovery and the safety verdict follow from that.
     pub storage: Storage,
+    /// What stops its data before a disk is so full that keys are refused.
+    pub reserve: Reserve,
     /// When a backup reads the service group.
     pub pinning: Pinning,
     /// What `synod backup restore` tells the operator once the service is restored.
@@ -58,6 +60,15 @@ pub enum Storage {
     /// The service group describes files, whose bytes are in the stores of chunks. Backups have the objects instead of the
     /// group, and the verdict also counts chunks. Only one service can store chunks.
     Chunks,
+}
+
+/// The free space of a disk below which a service takes no new data.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Reserve {
+    /// `--services-reserve-bytes`. The node refuses commands that add to the data groups, or without those to the service group.
+    Shared,
+    /// The service refuses by a limit of its own, whose default is at least that of the shared reserve.
+    Own,
 }
 
 /// The groups of a service that have replicas on few members. They keep their ids, also across a restore.
@@ -137,6 +148,13 @@ pub struct GroupLabel {
 }
 
 impl GroupLabel {
+    /// Whether the group takes no new data below [`Reserve::Shared`].
+    #[must_use]
+    pub fn has_shared_reserve(self) -> bool {
+        let has_data = self.data_group.is_some() || self.service.data_groups().is_none();
+        has_data && self.service.reserve == Reserve::Shared
+    }
+
     /// See [`GroupNames::short`].
     #[must_use]
     pub fn short(self) -> String {

@@ -257,7 +257,7 @@ fn decode(found: &KeyValue) -> Result<GroupId, DecodeError> {
 mod tests {
     use super::*;
     use crate::records::tests::{Meta, members};
-    use crate::{Creation, GroupNames, Loss, Pinning, Storage};
+    use crate::{Creation, GroupNames, Loss, Pinning, Reserve, Storage};
 
     static FILES: Service = Service {
         name: "files",
@@ -265,6 +265,7 @@ mod tests {
         creation: Creation::WithCluster,
         history: std::time::Duration::ZERO,
         storage: Storage::Chunks,
+        reserve: Reserve::Own,
         pinning: Pinning::InPause,
         restore_advice: None,
         loss: Loss { description: "", flag: "" },

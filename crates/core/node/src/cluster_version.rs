@@ -65,6 +65,8 @@ pub enum ClusterVersion {
     /// - The comparison of replicas (`comparison.rs`): `Command::Checkpoint`, state records with a digest, the requests over
     ///   `Service::COMPARISON`, and the records of quarantined members.
     /// - Writes go on without a member whose disk is full (`free_space/suspension.rs`).
+    /// - Moves of keys with a stamp, the times of arrival of objects, and blobs that versions share.
+    /// - The marks of consumer groups whose offsets never expire, and feeds that remove absent keys before a snapshot.
     V5 = 5,
 }
 

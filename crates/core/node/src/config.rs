@@ -78,6 +78,8 @@ pub struct NodeConfig {
     pub quota_bytes: Option<u64>,
     /// When appends to topics are refused. Messages do not count for `quota_bytes`.
     pub streams: StreamLimits,
+    /// The size of [`synod_catalog::Reserve::Shared`], without the room for a rewrite; `None` for the default.
+    pub services_reserve_bytes: Option<u64>,
     /// When bulk work is slowed down for small writes, and how far.
     pub pacing: PacerOptions,
     /// Sizes the pools for the requests and responses of clients.
@@ -149,6 +151,7 @@ impl NodeConfig {
             request_timeout: REQUEST_TIMEOUT_DEFAULT,
             quota_bytes: None,
             streams: StreamLimits::default(),
+            services_reserve_bytes: None,
             pacing: PacerOptions::default(),
             memory: Budget::default(),
             tuning: Tuning::default(),

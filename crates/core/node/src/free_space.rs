@@ -4,12 +4,13 @@
 //! that it lacks room. A group goes on without it if the others are a majority (`suspension.rs`). Otherwise the leader of a data
 //! group refuses appends, and below the last reserve, all members of a group refuse every command that adds data.
 
+mod services;
 mod suspension;
 
 use crate::handle::NodeHandle;
 use crate::limits::{SPACE_CHECK_INTERVAL, STREAMS_RESERVE_BYTES_DEFAULT};
 use std::time::Duration;
-use suspension::{Need, Suspensions};
+use suspension::{Need, Needs, Suspensions};
 use synod_access::{ClusterKind, LackOfSpace, MemberProblem};
 use synod_consensus::{GroupId, Membership, StoreId};
 use synod_group_host::{Admission, Engines};
@@ -135,7 +136,12 @@ impl Grace {
 }
 
 /// Runs as long as the node.
-pub(crate) async fn watch_space(node: NodeHandle, limits: StreamLimits) {
+pub(crate) async fn watch_space(
+    node: NodeHandle,
+    limits: StreamLimits,
+    services_reserve_bytes: Option<u64>,
+) {
+    let mut needs = Needs::default();
     let (mut revision, mut data_groups) = (None, Vec::new());
     let (mut was_low, mut search_at, mut low_at) = (false, Instant::now(), None);
     let mut grace = Grace::default();
@@ -144,14 +150,16 @@ pub(crate) async fn watch_space(node: NodeHandle, limits: StreamLimits) {
         let now = Some(node.host().status().meta().reader().revision());
         if std::mem::replace(&mut revision, now) != now {
             data_groups = node.stream_groups().unwrap_or_default().data;
+            needs = Needs::read(&node, &data_groups);
         }
         let disk = node.measure_disk(&engines);
         let lack = node.measure_space(limits, &data_groups, disk);
-        node.admit_by_space(disk, &mut grace);
         if let Some(disk) = disk {
-            suspensions.review(&node, &data_groups, disk.space);
+            node.measure_space_for_services(services_reserve_bytes, disk);
+            suspensions.review(&node, &needs, disk.space);
         }
-        let is_low = disk.is_some_and(Disk::is_low);
+        node.admit_by_space(disk, &needs, &mut grace);
+        let is_low = disk.is_some_and(Disk::is_low) || node.refuses_services(node.store());
         if std::mem::replace(&mut was_low, is_low) != is_low {
             node.host().set_low_on_space(is_low);
         }
@@ -234,7 +242,7 @@ impl NodeHandle {
     }
 
     /// Has this node refuse new data for the groups that have too few members with room.
-    fn admit_by_space(&self, disk: Option<Disk>, grace: &mut Grace) {
+    fn admit_by_space(&self, disk: Option<Disk>, needs: &Needs, grace: &mut Grace) {
         let has_space_to_delete =
             disk.is_none_or(|it| it.space.free_bytes > it.space.floor_bytes() / 2);
         let is_service = |group| self.service_with_group(group).is_some();
@@ -242,7 +250,12 @@ impl NodeHandle {
         for group in self.host().groups() {
             let Some(shared) = self.host().status().group(group) else { continue };
             let membership = shared.with_status(|status| status.group.membership.clone());
-            let mut refuses = !self.has_room(&membership, Need::Records);
+            // Producers are refused before they propose, and the other commands of their groups are small.
+            let need = match needs.of(group) {
+                Need::Messages => Need::Records,
+                other => other,
+            };
+            let mut refuses = !self.has_room(&membership, need);
             if Some(group) == streams {
                 let is_spared = grace.lasts(refuses, self.host().size_of(group), disk);
                 refuses &= !(is_spared && has_space_to_delete);

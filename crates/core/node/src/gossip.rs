@@ -98,10 +98,16 @@ impl Neighbours {
         self.lock().get(&store)?.as_ref()?.lacks_space
     }
 
+    /// Whether a living member says that it has no room for the data of services.
+    pub(crate) fn refuses_services(&self, store: StoreId) -> bool {
+        self.lock().get(&store).and_then(Option::as_ref).is_some_and(|facts| facts.refuses_services)
+    }
+
     /// Whether any other member has reached a reserve of its disk.
     pub(crate) fn lacks_any_disk_space(&self) -> bool {
         let is_short = |facts: &NodeFacts| {
-            matches!(facts.lacks_space, Some(LackOfSpace::Disk | LackOfSpace::Full))
+            facts.refuses_services
+                || matches!(facts.lacks_space, Some(LackOfSpace::Disk | LackOfSpace::Full))
         };
         self.lock().values().flatten().any(is_short)
     }
@@ -140,6 +146,7 @@ pub(crate) async fn run_gossip(node: NodeHandle, own: NodeFacts, incarnation: u6
     let (begun, mut facts) = (Instant::now(), own);
     let mut silences = Silences::default();
     let mut lack_of_space = node.shared.lack_of_space.subscribe();
+    let mut refuses_services = node.shared.refuses_services.subscribe();
     let mut looks = interval(LOOK_INTERVAL);
     looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
@@ -165,6 +172,7 @@ pub(crate) async fn run_gossip(node: NodeHandle, own: NodeFacts, incarnation: u6
                 broadcast.tick(begun.elapsed());
             }
             Ok(()) = lack_of_space.changed() => looks.reset_immediately(),
+            Ok(()) = refuses_services.changed() => looks.reset_immediately(),
             _ = looks.tick() => {
                 let others = node.other_members();
                 node.look(&others, &mut gossip, &mut facts, begun.elapsed());
@@ -214,15 +222,18 @@ impl NodeHandle {
     fn look(&self, others: &[StoreId], gossip: &mut Gossip, facts: &mut NodeFacts, now: Duration) {
         let unreached = others.iter().copied().filter(|store| !self.reaches(*store)).collect();
         let (load_percent, lacks_space) = (load_percent(), *self.shared.lack_of_space.borrow());
+        let refuses_services = *self.shared.refuses_services.borrow();
         let is_unable = self.shared.environment.availability.is_unable();
         let is_new = facts.unreached != unreached
             || facts.is_unable != is_unable
             || facts.lacks_space != lacks_space
+            || facts.refuses_services != refuses_services
             || facts.load_percent.abs_diff(load_percent) >= LOAD_CHANGE
             || gossip.facts(self.store().0).is_none();
         if is_new {
             (facts.unreached, facts.load_percent) = (unreached, load_percent);
             facts.lacks_space = lacks_space;
+            facts.refuses_services = refuses_services;
             facts.is_unable = is_unable;
             gossip.set_facts(facts.encode()).expect("names, zones and members are bounded");
         }

@@ -49,6 +49,8 @@ pub(crate) struct HandleShared {
     pub(crate) quarantined: watch::Sender<BTreeSet<GroupId>>,
     /// Why this node takes no more messages.
     pub(crate) lack_of_space: watch::Sender<Option<LackOfSpace>>,
+    /// Whether its disk has reached [`synod_catalog::Reserve::Shared`].
+    pub(crate) refuses_services: watch::Sender<bool>,
     /// Counts how often other groups may have to be served.
     pub(crate) serving: watch::Sender<u64>,
 }

@@ -81,7 +81,10 @@ impl Node {
             tasks.spawn("absences", watch_members(handle.clone(), config.repair_after)),
             tasks.spawn("groups", follow_groups(handle.clone(), config.auto_compaction)),
             tasks.spawn("gossip", run_gossip(handle.clone(), facts, incarnation)),
-            tasks.spawn("room", watch_space(handle.clone(), config.streams)),
+            tasks.spawn(
+                "room",
+                watch_space(handle.clone(), config.streams, config.services_reserve_bytes),
+            ),
             tasks.spawn("replicas", handle.clone().answer_about_replicas()),
             tasks.spawn("time", keep_time(handle.clone())),
             tasks.spawn("clock", handle.clone().tell_clock()),

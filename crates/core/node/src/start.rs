@@ -162,6 +162,7 @@ fn run(
         declared_services: config.services.clone(),
         environment: Environment {
             kind: bootstrap.kind,
+            first_version: bootstrap.cluster_version.number(),
             clock: ClusterClock::unconfirmed(),
             memory: match bootstrap.kind {
                 ClusterKind::Upgraded => Memory::of_upgraded_cluster(config.memory),
@@ -182,6 +183,7 @@ fn run(
         disputes: Disputes::default(),
         quarantined: watch::Sender::new(quarantined),
         lack_of_space: watch::Sender::new(None),
+        refuses_services: watch::Sender::new(false),
         serving: watch::Sender::new(0),
     };
     Ok(Node::new(NodeHandle { shared: Arc::new(shared) }, host, lock, identity, config))

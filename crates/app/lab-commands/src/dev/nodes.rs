@@ -184,6 +184,7 @@ fn arguments(plan: &NodePlan, cluster: String, consensus: Protocol) -> Vec<Strin
         "--auto-upgrade".to_owned(),
         format!("--files-reserve-bytes={RESERVE_BYTES}"),
         format!("--streams-reserve-bytes={RESERVE_BYTES}"),
+        format!("--services-reserve-bytes={RESERVE_BYTES}"),
         format!("--saga-urls={SAGA_URLS}"),
     ];
     // Scratch clusters have none.

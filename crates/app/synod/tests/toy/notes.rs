@@ -9,7 +9,9 @@ use std::time::Duration;
 use synod_access::{Access, Decision, Failure, FirstState, GroupFinder, MemberProblem, Refused};
 use synod_admin_server::{Examination, RunningService, ServiceReport};
 use synod_api::synod::monitoring::v1::Finding;
-use synod_catalog::{Creation, GroupNames, Loss, Pinning, PutIfUnchanged, Service, Storage};
+use synod_catalog::{
+    Creation, GroupNames, Loss, Pinning, PutIfUnchanged, Reserve, Service, Storage,
+};
 use synod_etcd_server::extension::ServiceBase;
 use synod_frontend::http::Services;
 use synod_frontend::{Frontend, MetricsText, reply};
@@ -28,6 +30,7 @@ static NOTES: Service = Service {
     creation: Creation::OnFirstUse,
     history: Duration::from_secs(60),
     storage: Storage::ServiceGroup,
+    reserve: Reserve::Shared,
     pinning: Pinning::AfterPause,
     restore_advice: Some("the notes are as old as the backup"),
     loss: Loss { description: "all notes, because it has no replica of them", flag: "drop-notes" },

@@ -27,11 +27,30 @@ use tokio::time::{sleep, timeout};
 
 const PROBLEM: &str = "replica-suspended";
 
-/// What a group stores. Messages stop at an earlier reserve.
+/// What a group stores. Records stop at the last reserve, and the others at earlier ones.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Need {
     Records,
     Messages,
+    ServiceData,
+}
+
+/// What each group stores.
+#[derive(Default)]
+pub(super) struct Needs(BTreeMap<GroupId, Need>);
+
+impl Needs {
+    pub(super) fn read(node: &NodeHandle, message_groups: &[GroupId]) -> Self {
+        let mut labelled = node.labelled_groups().unwrap_or_default();
+        labelled.retain(|group| group.label.has_shared_reserve());
+        let of_services = labelled.iter().map(|group| (group.id, Need::ServiceData));
+        let of_messages = message_groups.iter().map(|group| (*group, Need::Messages));
+        Self(of_services.chain(of_messages).collect())
+    }
+
+    pub(super) fn of(&self, group: GroupId) -> Need {
+        self.0.get(&group).copied().unwrap_or(Need::Records)
+    }
 }
 
 /// The size of the largest replica of each group among the other able members, in bytes.
@@ -92,17 +111,16 @@ impl Suspensions {
     }
 
     /// Suspends and resumes replicas.
-    pub(super) fn review(&mut self, node: &NodeHandle, data_groups: &[GroupId], space: Space) {
-        if self.shortages.is_empty() && !node.lacks_room(node.store(), Need::Messages) {
+    pub(super) fn review(&mut self, node: &NodeHandle, needs: &Needs, space: Space) {
+        let lacks_room = |need| node.lacks_room(node.store(), need);
+        if self.shortages.is_empty()
+            && !lacks_room(Need::Messages)
+            && !lacks_room(Need::ServiceData)
+        {
             return;
         }
-        let need_of = |group: GroupId| {
-            if data_groups.contains(&group) { Need::Messages } else { Need::Records }
-        };
         let mut memberships = node.host().status().memberships();
-        memberships.retain(|group, _| {
-            *group != GroupId::META && node.lacks_room(node.store(), need_of(*group))
-        });
+        memberships.retain(|group, _| *group != GroupId::META && lacks_room(needs.of(*group)));
         for (group, _) in self.shortages.extract_if(.., |group, _| !memberships.contains_key(group))
         {
             node.set_suspended(group, false);
@@ -119,7 +137,7 @@ impl Suspensions {
                 .entry(group)
                 .or_insert(Shortage { first_bytes: own_bytes, phase: Phase::Following });
             shortage.review(own_bytes, self.sizes.get(&group).copied(), space);
-            let is_spared = node.can_be_spared(group, &membership, need_of(group));
+            let is_spared = node.can_be_spared(group, &membership, needs.of(group));
             node.set_suspended(group, is_spared && shortage.phase == Phase::Suspended);
             if shortage.phase == Phase::Following {
                 // A size from an earlier shortage must not resume it.
@@ -167,6 +185,7 @@ impl NodeHandle {
     fn lacks_room(&self, store: StoreId, need: Need) -> bool {
         match self.lack_of_space(store) {
             Some(LackOfSpace::Full) => true,
+            _ if need == Need::ServiceData => self.refuses_services(store),
             Some(LackOfSpace::Disk) => need == Need::Messages,
             Some(LackOfSpace::Quota) | None => false,
         }

@@ -22,6 +22,8 @@ pub(crate) struct NodeFacts {
     pub(crate) lacks_space: Option<LackOfSpace>,
     /// See [`synod_access::Inability`].
     pub(crate) is_unable: bool,
+    /// Whether its disk has reached [`synod_catalog::Reserve::Shared`].
+    pub(crate) refuses_services: bool,
 }
 
 impl NodeFacts {
@@ -38,7 +40,7 @@ impl NodeFacts {
             Some(LackOfSpace::Disk) => 2,
             Some(LackOfSpace::Full) => 3,
         });
-        out.bool(self.is_unable);
+        out.bool(self.is_unable).bool(self.refuses_services);
         out.into_bytes()
     }
 
@@ -59,7 +61,17 @@ impl NodeFacts {
             _ => Some(LackOfSpace::Disk),
         };
         let is_unable = fields.remaining() > 0 && fields.bool()?;
-        Ok(Self { name, zone, release, load_percent, unreached, lacks_space, is_unable })
+        let refuses_services = fields.remaining() > 0 && fields.bool()?;
+        Ok(Self {
+            name,
+            zone,
+            release,
+            load_percent,
+            unreached,
+            lacks_space,
+            is_unable,
+            refuses_services,
+        })
     }
 }
 
@@ -71,13 +83,13 @@ mod tests {
     proptest! {
         #[test]
         fn facts_survive_a_round_trip(
-            name: String, zone: String, release: String, load_percent: u32, is_unable: bool,
+            name: String, zone: String, release: String, load_percent: u32, is_unable: bool, refuses_services: bool,
             unreached in proptest::collection::btree_set(any::<u64>().prop_map(StoreId), 0..5),
             lacks_space in prop::sample::select(vec![None, Some(LackOfSpace::Quota), Some(LackOfSpace::Disk), Some(LackOfSpace::Full)]),
         ) {
-            let facts = NodeFacts { name, zone, release, load_percent, unreached, lacks_space, is_unable };
-            let older = facts.encode().slice(..facts.encode().len() - 2);
-            prop_assert_eq!(NodeFacts::decode(older), Ok(NodeFacts { lacks_space: None, is_unable: false, ..facts.clone() }));
+            let facts = NodeFacts { name, zone, release, load_percent, unreached, lacks_space, is_unable, refuses_services };
+            let older = facts.encode().slice(..facts.encode().len() - 3);
+            prop_assert_eq!(NodeFacts::decode(older), Ok(NodeFacts { lacks_space: None, is_unable: false, refuses_services: false, ..facts.clone() }));
             let later = [&facts.encode()[..], b"more"].concat();
             prop_assert_eq!(NodeFacts::decode(facts.encode()), Ok(facts.clone()));
             prop_assert_eq!(NodeFacts::decode(later.into()), Ok(facts));
@@ -100,6 +112,7 @@ mod tests {
             unreached: (0..MEMBERS_MAX as u64).map(StoreId).collect(),
             lacks_space: None,
             is_unable: false,
+            refuses_services: false,
         };
         assert!(facts.encode().len() <= synod_gossip::FACTS_BYTES_MAX);
     }

@@ -1,7 +1,7 @@
 //! What the cluster must know of files.
 
 use std::time::Duration;
-use synod_catalog::{Creation, GroupNames, Loss, Pinning, Service, Storage};
+use synod_catalog::{Creation, GroupNames, Loss, Pinning, Reserve, Service, Storage};
 
 /// The declaration of files.
 pub static FILES: Service = Service {
@@ -12,6 +12,7 @@ pub static FILES: Service = Service {
     // Only writers that resolve an unknown outcome and stores that follow changes read it, and they lag by seconds.
     history: Duration::from_secs(3600),
     storage: Storage::Chunks,
+    reserve: Reserve::Own,
     pinning: Pinning::InPause,
     restore_advice: None,
     loss: Loss {

@@ -1,7 +1,7 @@
 //! What the cluster must know of sagas.
 
 use std::time::Duration;
-use synod_catalog::{Creation, GroupNames, Loss, Pinning, Service, Storage};
+use synod_catalog::{Creation, GroupNames, Loss, Pinning, Reserve, Service, Storage};
 
 /// The declaration of sagas and the other transactions over services.
 pub static SAGAS: Service = Service {
@@ -11,6 +11,7 @@ pub static SAGAS: Service = Service {
     // Each member follows it, and reads the open transactions again if it is too late.
     history: Duration::from_secs(60),
     storage: Storage::ServiceGroup,
+    reserve: Reserve::Shared,
     pinning: Pinning::AfterPause,
     restore_advice: Some(
         "sagas that were open continue as of the backup, although they may have ended since. To look at \

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::error::Error;
 use std::time::Duration;
 use synod_catalog::{
-    Creation, DataGroups, GroupNames, Loss, Pinning, Service, Storage, StreamGroups,
+    Creation, DataGroups, GroupNames, Loss, Pinning, Reserve, Service, Storage, StreamGroups,
 };
 use synod_consensus::GroupId;
 use synod_mvcc::{Command, Reader};
@@ -24,6 +24,7 @@ pub static STREAMS: Service = Service {
         fit,
         pauses: Some(transactions::PAUSES),
     }),
+    reserve: Reserve::Own,
     pinning: Pinning::InPause,
     restore_advice: Some(
         "consumer groups continue at their offsets in the backup. Restart producers and consumers that still run",

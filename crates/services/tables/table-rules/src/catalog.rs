@@ -8,7 +8,7 @@ use crate::{Error, Hashes, Result, Session, Shard, Table};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use synod_catalog::{Creation, DataGroups, GroupNames, Loss, Pinning, Service, Storage};
+use synod_catalog::{Creation, DataGroups, GroupNames, Loss, Pinning, Reserve, Service, Storage};
 use synod_consensus::GroupId;
 use synod_items::codec::Field;
 use synod_mvcc::{Compare, IntentWrite, KeyRange, Part, Range, Reader, Revision};
@@ -30,6 +30,7 @@ pub static TABLES: Service = Service {
         fit: |_, _| Ok(Vec::new()),
         pauses: None,
     }),
+    reserve: Reserve::Shared,
     pinning: Pinning::InPause,
     restore_advice: Some(
         "the backup has tables. `synod table list` shows them once the cluster runs",
