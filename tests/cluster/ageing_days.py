@@ -155,6 +155,8 @@ class Versions(Kind):
             self.configure(bucket)
         for key, size in (("day", 10), (day.name, 10 * KIB), (day.name, 10)):
             bucket.put(key, bytes(size), {"x-amz-tagging": f"day={day.number}"})
+        web = WebHdfs(gateway.host, WEBHDFS_PORT, gateway.tls).with_key(day.key)
+        web.change("RENAME", f"/versions/{day.name}", destination=f"/versions/{day.name}-renamed")
         gateway.create_upload(f"versions/{day.name}").expect(200, "an upload")
         if day.number % WEEK == 0:
             self.configure(Bucket(gateway, f"{day.name}-settings")).request("DELETE").expect(204, "a deletion")
@@ -286,10 +288,12 @@ class Feeds(Kind):
 
     def live(self, day: Day) -> None:
         self.cluster.run("txn", f"--then=put last-order {day.name}", f"--then=produce orders {day.name}",
-                         f"--then=advance {day.name}-billing orders 0 0 {day.number}", user=day.user)
+                         f"--then=advance billing orders 0 {day.number - 1} {day.number}", user=day.user)
         if day.number % WEEK == 0:
             self.cluster.run("topic", "create", f"{day.name}-feed", "--follow=last-order", "--snapshot", user=day.user)
             await_count(self.cluster, f"{day.name}-feed", 1)
+            # This group never expires, but goes with its topic.
+            self.cluster.run("txn", f"--then=advance {day.name}-billing {day.name}-feed 0 0 1", user=day.user)
             self.cluster.run("topic", "delete", f"{day.name}-feed")
 
     def check_old_clients(self, days: int) -> None:

@@ -7,7 +7,7 @@ import pytest
 
 from synod import Client, Commit, ConditionFailed, Refused, Unavailable, Unknown
 from tests.harness.cargo import THIRD_RELEASE, release
-from tests.harness.checks import eventually, in_parallel
+from tests.harness.checks import eventually, in_parallel, wait_for
 from tests.harness.cluster import CLIENT_PORT
 from tests.harness.run import Run
 from tests.streams.installs import library
@@ -167,6 +167,29 @@ def test_a_commit_whose_node_dies_is_found_and_not_overtaken(run: Run) -> None:
                 assert values[:count] == [str(it + 1) for it in range(count)]
             cluster.kill(victim)
             cluster.start(victim)
+
+
+@pytest.mark.smoke
+def test_an_advanced_offset_outlasts_the_retention(run: Run) -> None:
+    """It stays until its group is deleted, also after an operator has set it."""
+    with run.cluster("--test-cluster", ports=("kafka",), size=1) as cluster:
+        cluster.run("topic", "create", "payments")
+        advance = ("txn", "--then=put balance 100", "--then=advance counter payments 0 0 1")
+        cluster.run(*advance)
+        for group in ("counter", "ordinary"):
+            with consumer(cluster, group) as reader:
+                reader.commit(offsets=[place("payments", 0, 1)], asynchronous=False)
+
+        def has_expired() -> bool:
+            cluster.run("cluster", "clock", "step", "200h")
+            with consumer(cluster, "ordinary") as reader:
+                return bool(reader.committed([place("payments", 0)], 60)[0].offset < 0)
+
+        wait_for("the ordinary offset expires", has_expired)
+        assert cluster.attempt(*advance).returncode == 1
+        administrator = library("confluent_kafka.admin").AdminClient({"bootstrap.servers": cluster.brokers()})
+        administrator.delete_consumer_groups(["counter"])["counter"].result(60)
+        cluster.run(*advance)
 
 
 def test_beside_released_nodes(run: Run) -> None:

@@ -30,7 +30,8 @@ pub use keys::{Unreadable, took_effect};
 pub use limits::{NAME_BYTES_MAX, OFFSET_METADATA_BYTES_MAX, is_valid_name};
 pub use messages::{Identity, Join, Request, Response, Ticket};
 pub use offsets::{
-    Committed, Offset, Permit, delete_offsets, last_commits_ms, offset, offsets, set_offsets,
+    Committed, Offset, Permit, delete_offsets, keep_offsets, last_commits_ms, offset, offsets,
+    set_offsets,
 };
 pub(crate) use offsets::{advance, publish};
 pub use record::{Header, Member, Record, State, list, read};

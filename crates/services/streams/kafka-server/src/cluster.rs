@@ -11,6 +11,12 @@ impl Streams {
         self.0.meta.status().cluster_version >= 4
     }
 
+    /// Whether the cluster has version 5, as far as this node knows.
+    #[must_use]
+    pub fn has_version_5(&self) -> bool {
+        self.0.meta.status().cluster_version >= 5
+    }
+
     /// Refuses a setting that members of an older release would not follow.
     ///
     /// # Errors

@@ -9,6 +9,7 @@ use synod_auth::{GroupUse, Need, TopicUse};
 use synod_consensus::GroupId;
 use synod_kafka_rules::Error;
 use synod_kafka_rules::commits::{Advance, Produce, advancing, appending};
+use synod_kafka_rules::groups::keep_offsets;
 use synod_kafka_rules::topics::unknown_topic;
 use synod_mvcc::{Messages, Reader};
 use synod_partitions::PartitionId;
@@ -104,7 +105,12 @@ impl Streams {
         if let Some(first) = advances.first() {
             let service = self.service().ok_or_else(|| unknown_topic(&first.topic))?;
             let state = service.reader_now().map_err(|it| of_topics(&it))?;
-            let (part, condition_numbers) = advancing(&state, &topics, advances, now_ms)?;
+            let (mut part, condition_numbers) = advancing(&state, &topics, advances, now_ms)?;
+            if self.has_version_5() {
+                for advance in advances {
+                    keep_offsets(&mut part, &state, &advance.group)?;
+                }
+            }
             shares.push(Share { condition_numbers, ..share(service.group(), part) });
         }
         Ok(shares)

@@ -388,6 +388,7 @@ impl Active {
         if take(&mut self.is_deleted) {
             success.push(keys::delete(KeyRange::below(&keys::offsets(name))));
             success.push(delete(keys::empty_since(name)));
+            success.push(delete(keys::advanced(name)));
         }
         let compares = vec![keys::written_at(keys::CLAIM, claim)];
         (Written(record), Command::Txn(Txn { compares, success, failure: Vec::new() }))

@@ -57,6 +57,11 @@ pub(super) fn empty_since(group: &str) -> Bytes {
     [EMPTY_SINCE, group.as_bytes()].concat().into()
 }
 
+/// Marks a group whose offsets commits have advanced. They never expire: its program would apply every message again.
+pub(super) fn advanced(group: &str) -> Bytes {
+    [b"k/", group.as_bytes()].concat().into()
+}
+
 /// The group in a key of [`header`] or [`members`].
 pub(super) fn group_of(key: &[u8]) -> String {
     String::from_utf8_lossy(key.get(HEADERS.len()..).unwrap_or_default()).into_owned()

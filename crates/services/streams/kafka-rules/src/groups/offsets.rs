@@ -148,6 +148,25 @@ pub(crate) fn advance(
     Ok(())
 }
 
+/// Adds the mark that keeps a group's offsets from expiring to the part of a commit. Needs cluster version 5.
+///
+/// # Errors
+/// The state cannot be read.
+pub fn keep_offsets(part: &mut Part, state: &Reader, group: &str) -> Result<(), ReadError> {
+    let key = keys::advanced(group);
+    if keys::get(state, key.clone())?.is_some() {
+        // The group may have been deleted since this state.
+        part.preconditions.push(Compare {
+            range: KeyRange::single(key),
+            operator: CompareOperator::Greater,
+            target: CompareTarget::Version(0),
+        });
+    } else if part.writes.iter().all(|(written, _)| *written != key) {
+        part.writes.push((key, IntentWrite::put(Bytes::from_static(&[RECORD_VERSION]))));
+    }
+    Ok(())
+}
+
 /// The commands that delete offsets, unless the group has changed since `record` was read, or the coordinator since `claim`.
 #[must_use]
 pub fn delete_offsets(

@@ -154,7 +154,9 @@ impl EmptyGroup {
     }
 
     fn removal(&self) -> Vec<TxnOperation> {
-        let own = [self.header.key.clone(), keys::empty_since(&self.name)].map(KeyRange::single);
+        let own =
+            [self.header.key.clone(), keys::empty_since(&self.name), keys::advanced(&self.name)]
+                .map(KeyRange::single);
         own.into_iter().chain([self.offsets()]).map(keys::delete).collect()
     }
 
@@ -174,6 +176,9 @@ impl EmptyGroup {
         expiry: Expiry,
         bytes: &mut usize,
     ) -> Result<Option<Txn>, Unreadable> {
+        if keys::get(state, keys::advanced(&self.name))?.is_some() {
+            return Ok(None);
+        }
         let key = keys::empty_since(&self.name);
         let noted = keys::get(state, key.clone())?;
         let Some(noted) = noted.filter(|it| it.mod_revision > self.header.mod_revision) else {
