@@ -11,7 +11,7 @@ import uuid
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from tests.harness.checks import eventually, wait_for
+from tests.harness.checks import eventually, expect, wait_for
 from tests.harness.cluster import Cluster
 from tests.harness.run import Run
 from tests.tables.client import Dynamo, Item, Refused, dynamo, item
@@ -165,6 +165,30 @@ def test_a_feed_needs_the_right_to_read(run: Run) -> None:
         cluster.run("role", "grant-permission", "ann", "read", "--table=st*")
         cluster.run("topic", "resume", "changes", user=ann)
         await_count(cluster, "changes", 2)
+
+
+def test_a_compacted_feed_loses_what_was_deleted_during_a_gap(run: Run) -> None:
+    """With five nodes, the leaders of the table's groups read partitions that they do not host."""
+    with run.cluster(ports=PORTS, size=5) as cluster:
+        client, names = dynamo(cluster), [f"item-{number}" for number in range(60)]
+        client.create("stock", "id:S")
+        client.put_all("stock", [item(id=name) for name in names])
+        cluster.run("table", "split", "stock")
+        cluster.run("topic", "create", "cache", FOLLOW, "--snapshot", "--partitions=10",
+                    "--config=cleanup.policy=compact")
+        await_count(cluster, "cache", len(names))
+        cluster.run("topic", "stop", "cache")
+        await_stop(cluster, "cache", "a user")
+        for name in names[20:]:
+            client.call("DeleteItem", TableName="stock", Key=item(id=name))
+        cluster.run("topic", "resume", "cache", "--snapshot")
+
+        def compare() -> None:
+            last = {json.loads(it.key or "")["id"]["S"]: it.value for it in messages(cluster, "cache")}
+            cached = {name for name, value in last.items() if value}
+            expect(cached == set(names[:20]), f"the topic has {cached}")
+
+        eventually(compare)
 
 
 def test_items_with_a_huge_text(run: Run) -> None:

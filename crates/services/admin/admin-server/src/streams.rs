@@ -3,6 +3,7 @@
 
 mod consumption;
 mod extents;
+mod feed_keys;
 mod history;
 mod messages;
 mod metrics;

@@ -18,6 +18,13 @@ pub struct ObjectEvent {
 }
 
 impl ObjectEvent {
+    /// For the change of a property, the event that would announce the object as it is now.
+    #[must_use]
+    pub fn as_creation(&self) -> Option<Self> {
+        let is_of_property = self.object.is_some() && !self.kind.starts_with("ObjectCreated:");
+        is_of_property.then(|| Self { kind: "ObjectCreated:Copy", ..self.clone() })
+    }
+
     /// The keys whose changes are the events of the objects with a prefix.
     #[must_use]
     pub fn keys(bucket: &str, prefix: &str) -> KeyRange {

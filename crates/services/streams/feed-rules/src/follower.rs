@@ -1,5 +1,9 @@
 //! Turns the next changes of a source into an entry of a data group.
 
+mod sweep;
+
+pub use sweep::TopicKeys;
+
 use crate::items::ItemChange;
 use crate::messages::Reporter;
 use crate::{Position, Source};
@@ -15,7 +19,7 @@ use synod_mvcc::{
     Compare, CompareOperator, CompareTarget, Cursor, Event, EventAndPrevious, IntentWrite,
     KeyRange, Messages, Part, Range, ReadError, Reader, Refusal, Revision,
 };
-use synod_partitions::Batch;
+use synod_partitions::{Batch, PartitionId};
 use synod_table_rules::changes::{Boundary, History};
 use synod_table_rules::{Hashes, layout};
 
@@ -159,6 +163,7 @@ impl Follower {
     }
 
     /// Reads the next changes. Returns an entry if they need messages, or if it `saves` and the stored position is behind.
+    /// It gives up a [sweep](Follower::unswept) that has not ended.
     ///
     /// # Errors
     /// See [`Interruption`]. The follower must be dropped.
@@ -172,6 +177,7 @@ impl Follower {
             self.position.next =
                 Cursor::at(history.beginning()?.unwrap_or(source.revision().next()));
         }
+        self.position.sweep = None;
         let before = self.position.clone();
         let (changes, boundary) = self.read(source)?;
         self.is_saved &= before == self.position;
@@ -181,6 +187,11 @@ impl Follower {
         if self.is_saved || (step.messages == 0 && !saves && !ends_snapshot && boundary.is_none()) {
             return Ok(None);
         }
+        self.saving(step, source).map(Some)
+    }
+
+    /// Adds the position to an entry.
+    fn saving(&mut self, mut step: Step, source: &Reader) -> Result<Step, Interruption> {
         self.position.checksum = checksum_at(source, self.position.revision())?;
         let (key, value) = (Position::key(&self.topic, self.lane.source), self.position.encode());
         let target = self
@@ -194,7 +205,7 @@ impl Follower {
         });
         step.part.writes.push((key, IntentWrite::put(value)));
         self.is_saved = true;
-        Ok(Some(step))
+        Ok(step)
     }
 
     fn history<'a>(&self, state: &'a Reader) -> Option<History<'a>> {
@@ -250,16 +261,11 @@ impl Follower {
         from: &Position,
         now_ms: i64,
     ) -> Result<Step, Interruption> {
-        let mut step = Step { part: Part::default(), messages: 0, bytes: 0, awaits: None };
         let is_compacted = !changes.is_empty() && self.topic.settings.compacts();
         let reporter = Reporter {
-            source: &self.source,
-            state,
-            topic: &self.topic.name,
-            epoch: self.position.epoch,
             is_snapshot: from.is_in_snapshot(),
             is_compacted,
-            now_ms,
+            ..self.reporter(state, now_ms)
         };
         let history = self.history(state).filter(|_| !changes.is_empty());
         let table = history.map(|it| it.table_at(from.revision())).transpose()?.flatten();
@@ -287,6 +293,28 @@ impl Follower {
                 })?;
             }
         }
+        Step::of(builders, now_ms)
+    }
+
+    fn reporter<'a>(&'a self, state: &'a Reader, now_ms: i64) -> Reporter<'a> {
+        Reporter {
+            source: &self.source,
+            state,
+            topic: &self.topic.name,
+            epoch: self.position.epoch,
+            is_snapshot: false,
+            is_compacted: true,
+            now_ms,
+        }
+    }
+}
+
+impl Step {
+    fn of(
+        builders: BTreeMap<PartitionId, BatchBuilder>,
+        now_ms: i64,
+    ) -> Result<Self, Interruption> {
+        let mut step = Self { part: Part::default(), messages: 0, bytes: 0, awaits: None };
         for (partition, builder) in builders {
             let batch = Batch::stored(builder.finish(Codec::None, Sequence::NONE))
                 .map_err(Interruption::retry)?;

@@ -30,6 +30,11 @@ impl<'a> ItemChange<'a> {
         Ok(Self { table, key: item.only(|it| table.key.has(it)), old, new })
     }
 
+    /// The deletion of an item of which only the key is known.
+    pub(crate) fn of_absent(table: &'a Table, key: Item) -> Self {
+        Self { table, old: Some(key.clone()), key, new: None }
+    }
+
     pub(crate) fn message_key(&self) -> Bytes {
         json!(self.key).to_string().into()
     }

@@ -20,6 +20,6 @@ mod source;
 #[cfg(test)]
 mod tests;
 
-pub use follower::{Follower, Interruption, Lane, STEP_BYTES, Step};
+pub use follower::{Follower, Interruption, Lane, STEP_BYTES, Step, TopicKeys};
 pub use position::Position;
 pub use source::Source;

@@ -5,7 +5,7 @@ use crate::{Interruption, Source};
 use bytes::Bytes;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::json;
-use synod_files_rules::{ObjectEvent, State};
+use synod_files_rules::{Name, ObjectEvent, State, Version};
 use synod_kafka_wire::records::{Header, Record};
 use synod_mvcc::{Event, EventAndPrevious, Reader, Revision, TREE_PREFIX};
 
@@ -28,13 +28,20 @@ pub(crate) struct Reporter<'a> {
 impl Reporter<'_> {
     /// The key of the messages about a key of the source.
     pub(crate) fn key(&self, stored: &Bytes) -> Bytes {
-        stored.slice(
-            match self.source {
-                Source::Keys(_) | Source::Table(_) => 0,
-                Source::Znodes(_) => TREE_PREFIX.len(),
-                Source::Objects { bucket, .. } => ObjectEvent::keys(bucket, "").start.len(),
-            }..,
-        )
+        stored.slice(self.prefix().len()..)
+    }
+
+    /// The key of the source that a message is about, unless the source is a table.
+    pub(crate) fn stored_key(&self, key: &[u8]) -> Bytes {
+        [&self.prefix(), key].concat().into()
+    }
+
+    fn prefix(&self) -> Bytes {
+        match self.source {
+            Source::Keys(_) | Source::Table(_) => Bytes::new(),
+            Source::Znodes(_) => Bytes::from_static(TREE_PREFIX),
+            Source::Objects { bucket, .. } => ObjectEvent::keys(bucket, "").start,
+        }
     }
 
     /// Calls `push` for each message about a change.
@@ -51,33 +58,67 @@ impl Reporter<'_> {
             }
             Event::Delete { .. } => ("delete", None),
         };
-        let headers = [
-            ("synod-event", kind.into()),
-            ("synod-revision", event.revision().0.to_string().into()),
-        ];
-        let headers =
-            headers.map(|(name, value)| Header { key: name.into(), value: Some(value) }).into();
-        let record =
-            Record { offset_delta: 0, timestamp: self.now_ms, key: Some(key), value, headers };
-        let described = if let Some(item) = item {
-            item.record(self.epoch, event.revision(), self.now_ms)
+        let revision = event.revision();
+        let record = Record { value, ..self.tombstone(key, kind, revision) };
+        let descriptions: Vec<Bytes> = if let Some(item) = item {
+            item.record(self.epoch, revision, self.now_ms).into_iter().collect()
         } else if matches!(self.source, Source::Objects { .. }) {
             let found = State(self.state.clone())
                 .object_event(event, previous.as_ref())
                 .map_err(Interruption::retry)?;
-            found.map(|it| self.notification(&it, event.revision()))
+            // Compaction keeps only the last message, and many readers know no events but those of creation and removal.
+            let restated =
+                found.as_ref().filter(|_| self.is_compacted).and_then(ObjectEvent::as_creation);
+            found.iter().chain(&restated).map(|event| self.notification(event, revision)).collect()
         } else {
             push(&record);
-            None
+            return Ok(());
         };
-        if described.is_some() {
-            push(&Record { value: described, ..record.clone() });
-            // Only a tombstone lets compaction forget a name.
-            if record.value.is_none() && self.is_compacted {
-                push(&record);
-            }
+        for description in &descriptions {
+            push(&Record { value: Some(description.clone()), ..record.clone() });
+        }
+        // Only a tombstone lets compaction forget a name.
+        if !descriptions.is_empty() && record.value.is_none() && self.is_compacted {
+            push(&record);
         }
         Ok(())
+    }
+
+    /// Calls `push` for each message that removes a key from a compacted topic, because the source lacks it at `revision`.
+    pub(crate) fn report_absent(
+        &self,
+        key: Bytes,
+        revision: Revision,
+        item: Option<ItemChange<'_>>,
+        mut push: impl FnMut(&Record),
+    ) -> Result<(), Interruption> {
+        let description = if let Source::Objects { bucket, .. } = self.source {
+            let name =
+                Name::new(bucket, String::from_utf8_lossy(&key)).map_err(Interruption::retry)?;
+            let event = ObjectEvent {
+                kind: "ObjectRemoved:Delete",
+                name,
+                object: None,
+                version: Version::default(),
+            };
+            Some(self.notification(&event, revision))
+        } else {
+            item.and_then(|item| item.record(self.epoch, revision, self.now_ms))
+        };
+        let tombstone = self.tombstone(key, "delete", revision);
+        if description.is_some() {
+            push(&Record { value: description, ..tombstone.clone() });
+        }
+        push(&tombstone);
+        Ok(())
+    }
+
+    fn tombstone(&self, key: Bytes, kind: &'static str, revision: Revision) -> Record {
+        let headers =
+            [("synod-event", kind.into()), ("synod-revision", revision.0.to_string().into())];
+        let headers =
+            headers.map(|(name, value)| Header { key: name.into(), value: Some(value) }).into();
+        Record { offset_delta: 0, timestamp: self.now_ms, key: Some(key), value: None, headers }
     }
 
     /// Amazon S3's "event message structure". Records do not say who has written them, but parsers require those fields.

@@ -24,6 +24,8 @@ pub struct Position {
     /// A checksum of the source's first change in the revision before `next`; 0 if that was not known. A forced recovery of the source
     /// can give the same revisions to other changes.
     pub(crate) checksum: u32,
+    /// Before the snapshot of a new start: the partition and the offset from which the topic may still have keys that the source lacks.
+    pub(crate) sweep: Option<(u32, i64)>,
 }
 
 impl Position {
@@ -68,6 +70,7 @@ impl Position {
             next: Cursor::at(start.revision),
             snapshot: start.has_snapshot.then(Bytes::new),
             checksum: 0,
+            sweep: (start.has_snapshot && start.epoch > 0).then_some((0, 0)),
         }
     }
 
@@ -97,6 +100,9 @@ impl Position {
             .u32(self.next.sub_revision);
         out.u32(self.checksum).bool(self.snapshot.is_some());
         self.snapshot.iter().for_each(|key| _ = out.bytes(key));
+        if let Some((partition, offset)) = self.sweep {
+            out.u32(partition).signed(offset);
+        }
         out.into_bytes()
     }
 
@@ -110,6 +116,7 @@ impl Position {
             next: Cursor { revision: Revision(input.signed()?), sub_revision: input.u32()? },
             checksum: input.u32()?,
             snapshot: input.bool()?.then(|| input.bytes()).transpose()?,
+            sweep: if input.remaining() > 0 { Some((input.u32()?, input.signed()?)) } else { None },
         })
     }
 }

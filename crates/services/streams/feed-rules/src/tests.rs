@@ -1,6 +1,6 @@
 //! Followers on key spaces without replication.
 
-use crate::{Follower, Interruption, Position, Source};
+use crate::{Follower, Interruption, Position, Source, TopicKeys};
 use bytes::Bytes;
 use std::sync::Arc;
 use synod_consensus::{Ballot, Entry, EntryKind, GroupId, Origin};
@@ -64,7 +64,14 @@ impl Space {
     fn next(&self, topic: &Topic, source: &Self) -> Result<Option<Command>, Interruption> {
         let (mut follower, state) = (self.follower(topic), source.0.reader());
         follower.verify(&state)?;
-        Ok(follower.step(&state, 1, true)?.map(|it| {
+        let step = match follower.unswept() {
+            Some((partition, from)) => {
+                let keys = TopicKeys::read(&self.0.reader(), partition, from).unwrap();
+                Some(follower.sweep(&state, keys, 1)?)
+            }
+            None => follower.step(&state, 1, true)?,
+        };
+        Ok(step.map(|it| {
             TransactionCommand::Commit(Commit { part: it.part, ..Commit::default() }).into()
         }))
     }
@@ -140,6 +147,23 @@ fn a_large_snapshot_and_a_large_revision_take_several_steps_and_repeat_nothing()
 }
 
 #[test]
+fn a_new_snapshot_deletes_from_a_compacted_topic_what_the_source_has_lost() {
+    let keys: Vec<Bytes> = (0..1500).map(|number| format!("k{number:04}").into()).collect();
+    let mut data = Space::empty();
+    data.follow(&topic("k", 2, false), &Space::with(keys.clone()));
+    let mut resumed = topic("k", 3, true);
+    resumed.feed.as_mut().unwrap().start.epoch = 1;
+    assert_eq!(data.follower(&resumed).unswept(), None, "the topic is not compacted");
+
+    resumed.settings.set("cleanup.policy", Some("compact")).unwrap();
+    // The second key returns after the snapshot's revision.
+    assert!(data.follow(&resumed, &Space::with(keys[..2].to_vec())) > 4);
+    let deletions = keys[1..].iter().map(|key| (key.clone(), "delete".into()));
+    let rest = [(keys[0].clone(), "snapshot".into()), (keys[1].clone(), "put".into())];
+    assert!(data.messages().into_iter().skip(keys.len()).eq(deletions.chain(rest)));
+}
+
+#[test]
 fn a_path_has_its_descendants_but_not_its_neighbours() {
     let source = Space::with(["zk:/", "zk:/a", "zk:/a-b", "zk:/a/b", "zk:/ab"]);
     for (path, expected) in [
@@ -196,5 +220,9 @@ fn feeds_and_positions_keep_their_format() {
         ..service.follower(&topic).position().clone()
     };
     assert_eq!(position.encode(), &b"\x01\0\x04\0\0\0\0\x03\0\0\0\x01\x01k"[..]);
-    assert_eq!(Position::decode(position.encode()), Ok(position));
+    let sweeping = Position { sweep: Some((2, 3)), ..position.clone() };
+    assert_eq!(sweeping.encode(), [&position.encode(), &b"\x02\0\0\0\x06"[..]].concat());
+    for position in [position, sweeping] {
+        assert_eq!(Position::decode(position.encode()), Ok(position));
+    }
 }

@@ -19,7 +19,9 @@ mod sources;
 mod supervisor;
 
 pub use changes::{NewFeed, WantedStart};
+pub use synod_feed_rules::TopicKeys;
 
+use futures::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -27,9 +29,20 @@ use synod_access::{Access, AccessControl, Context, GroupFinder, HistoryReader};
 use synod_consensus::GroupId;
 use synod_feed_rules::Lane;
 use synod_kafka_server::Streams;
-use synod_partitions::TopicId;
+use synod_partitions::{PartitionId, TopicId};
 use synod_table_server::Tables;
 use tokio::time::Instant;
+
+/// Reads topics, also in data groups that this node does not host.
+pub trait TopicReader: std::fmt::Debug + Send + Sync {
+    /// [`TopicKeys::read`] on a confirmed state; `None` if the group does not respond.
+    fn keys(
+        &self,
+        group: GroupId,
+        partition: PartitionId,
+        from: i64,
+    ) -> BoxFuture<'_, Option<TopicKeys>>;
+}
 
 /// The change feeds, through one node.
 #[derive(Debug)]
@@ -40,6 +53,7 @@ pub struct Feeds {
     streams: Streams,
     files: GroupFinder,
     tables: Tables,
+    topic_reader: Box<dyn TopicReader>,
     /// When each runner of this node last had written all changes.
     caught_up: Mutex<BTreeMap<(TopicId, Lane), Instant>>,
 }
@@ -47,12 +61,18 @@ pub struct Feeds {
 impl Feeds {
     /// Makes the node's compactions wait for feeds. Call [`Feeds::run`].
     #[must_use]
-    pub fn new(access_control: &AccessControl, streams: Streams, tables: Tables) -> Arc<Self> {
+    pub fn new(
+        access_control: &AccessControl,
+        streams: Streams,
+        tables: Tables,
+        topic_reader: Box<dyn TopicReader>,
+    ) -> Arc<Self> {
         let feeds = Arc::new(Self {
             access_control: access_control.clone(),
             node: access_control.as_node(Context::new(GroupId::DEFAULT)),
             streams,
             tables,
+            topic_reader,
             files: GroupFinder::new(access_control, &synod_files_rules::FILES),
             caught_up: Mutex::default(),
         });

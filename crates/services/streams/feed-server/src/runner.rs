@@ -10,7 +10,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 use synod_access::{Access, Share};
-use synod_feed_rules::{Follower, Interruption, Lane, Position, STEP_BYTES, Step};
+use synod_feed_rules::{Follower, Interruption, Lane, Position, STEP_BYTES, Step, TopicKeys};
 use synod_kafka_rules::feed::{Feed, State, Stop};
 use synod_kafka_rules::topics::Topic;
 use synod_mvcc::{Author, CommitProtocol, Reader};
@@ -178,12 +178,15 @@ impl Runner<'_> {
         // The changes and their batches exist at the same time.
         let mut memory = environment.memory.kafka_responses.reserve(2 * STEP_BYTES).await;
         let now_ms = environment.clock.stamp_ms().await.cast_signed();
+        let unswept = self.unswept_keys().await?;
         let (state, mut follower) = (self.state()?, self.follower.clone());
         let is_recent = follower.lag(&state) <= RECENT_REVISIONS_MAX;
         let read = move || {
-            follower
-                .step(&state, now_ms, saves)
-                .map(|step| (step, follower.lag(&state) == 0, follower))
+            let step = match unswept {
+                Some(keys) => follower.sweep(&state, keys, now_ms).map(Some),
+                None => follower.step(&state, now_ms, saves),
+            };
+            step.map(|step| (step, follower.lag(&state) == 0, follower))
         };
         let (step, is_caught_up, follower) =
             if is_recent { read() } else { self.feeds.streams.on_disk(read).await }?;
@@ -194,6 +197,14 @@ impl Runner<'_> {
         }
         self.follower = follower;
         Ok((has_entry, is_caught_up))
+    }
+
+    async fn unswept_keys(&self) -> Result<Option<TopicKeys>, Interruption> {
+        let unswept = self.follower.unswept().filter(|_| self.feeds.streams.has_version_5());
+        let Some((partition, offset)) = unswept else { return Ok(None) };
+        let keys = self.feeds.topic_reader.keys(self.lane.target, partition, offset).await;
+        keys.map(Some)
+            .ok_or_else(|| Interruption::retry("a data group of the topic does not respond"))
     }
 
     async fn write(&self, Step { part, messages, awaits, .. }: Step) -> Result<(), Interruption> {

@@ -223,7 +223,7 @@ impl Table {
     }
 
     /// The key under which the item with this primary key is stored.
-    pub(crate) fn find(&self, key: &Item) -> Result<Bytes, Invalid> {
+    pub fn find(&self, key: &Item) -> Result<Bytes, Invalid> {
         let names =
             || self.key.0.iter().map(|it| it.name.as_str()).collect::<Vec<_>>().join(" and ");
         let fits = key.len() == self.key.0.len() && key.iter().all(|(name, _)| self.key.has(name));

@@ -1,6 +1,6 @@
 //! Reads the offsets and sizes of partitions, from this node or from a host. `docs/format/peer-services.md` has the bytes.
 
-use super::{messages, unread};
+use super::{feed_keys, messages, unread};
 use crate::limits::{EXTENTS_ASKED_MAX, EXTENTS_TIMEOUT, MESSAGE_PAGE_READERS_MAX};
 use bytes::{Buf, BufMut};
 use futures::future::join_all;
@@ -137,6 +137,8 @@ impl Hosts {
                 stream.read_exact(&mut mark).await?;
                 let response = if &mark == unread::MARK {
                     hosts.respond_unread(GroupId(group), &mut stream).await?
+                } else if &mark == feed_keys::MARK {
+                    hosts.respond_with_keys(GroupId(group), &mut stream).await?
                 } else {
                     let head = [&group.to_le_bytes()[..], &mark].concat();
                     let question =

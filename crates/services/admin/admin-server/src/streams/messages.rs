@@ -125,12 +125,12 @@ fn encode_question(group: GroupId, question: &Question) -> Vec<u8> {
     out
 }
 
-fn with_length(message: &impl Message) -> Vec<u8> {
+pub(super) fn with_length(message: &impl Message) -> Vec<u8> {
     let length = u32::try_from(message.encoded_len()).expect("a page is limited");
     [length.to_le_bytes().to_vec(), message.encode_to_vec()].concat()
 }
 
-async fn read_message<M: Message + Default>(
+pub(super) async fn read_message<M: Message + Default>(
     mut stream: impl AsyncRead + Unpin,
     bytes_max: u64,
 ) -> io::Result<M> {

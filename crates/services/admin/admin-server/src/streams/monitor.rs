@@ -57,7 +57,8 @@ impl StreamsMonitor {
         let hosts = Hosts::new(frontend.as_node().in_group(GroupId::META), peers);
         let series = Arc::new(Recent::shared_for(STREAM_SERIES_SHARED_FOR));
         frontend.extensions.insert(streams.clone());
-        let feeds = Feeds::new(&frontend.access_control, streams.clone(), tables);
+        let feeds =
+            Feeds::new(&frontend.access_control, streams.clone(), tables, Box::new(hosts.clone()));
         let monitor = Self { streams, feeds, hosts, series, history: Arc::default() };
         let measured = monitor.clone();
         frontend
