@@ -5,7 +5,8 @@
 //! 2. Ballista cannot broadcast that side, for example in a left join. It partitions both sides by hash, and changes nothing above.
 //! 3. A sort that expects one partition reads only the first, so rows are lost.
 //!
-//! Such a query is planned again, with joins that are partitioned from the start.
+//! Such a query is planned again, with joins that are partitioned from the start. A plan in whose stages an operator still gets more
+//! partitions than it reads is refused.
 
 use std::sync::Arc;
 
@@ -14,13 +15,14 @@ use ballista_core::JobId;
 use ballista_scheduler::planner::{DefaultDistributedPlanner, DistributedPlanner};
 use datafusion::catalog::Session;
 use datafusion::common::config::ConfigOptions;
+use datafusion::common::plan_err;
 use datafusion::common::tree_node::TreeNode;
 use datafusion::error::Result;
 use datafusion::execution::SessionState;
 use datafusion::execution::context::QueryPlanner;
 use datafusion::logical_expr::LogicalPlan;
-use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
+use datafusion::physical_plan::{Distribution, ExecutionPlan, ExecutionPlanProperties};
 use datafusion::physical_planner::{DefaultPhysicalPlanner, PhysicalPlanner};
 
 /// Creates plans that stay correct when Ballista divides them into stages.
@@ -36,7 +38,9 @@ impl QueryPlanner for PlannerForStages {
     ) -> Result<Arc<dyn ExecutionPlan>> {
         let planner = DefaultPhysicalPlanner::default();
         let plan = planner.create_physical_plan(logical, session).await?;
-        if !plan.exists(|node| Ok(would_be_repartitioned(node, session.config_options())))? {
+        let options = session.config_options();
+        let changes_join = plan.exists(|node| Ok(would_be_repartitioned(node, options)))?;
+        if !changes_join && !would_lose_partitions(&plan, options)? {
             return Ok(plan);
         }
         let state = session.as_any().downcast_ref::<SessionState>();
@@ -44,8 +48,39 @@ impl QueryPlanner for PlannerForStages {
         let optimizer = &mut state.config_mut().options_mut().optimizer;
         optimizer.hash_join_single_partition_threshold = 0;
         optimizer.hash_join_single_partition_threshold_rows = 0;
-        planner.create_physical_plan(logical, &state).await
+        let plan = planner.create_physical_plan(logical, &state).await?;
+        if would_lose_partitions(&plan, state.config_options())? {
+            return plan_err!(
+                "this query would lose rows in stages: run it after `SET datafusion.execution.target_partitions = 1`"
+            );
+        }
+        Ok(plan)
     }
+}
+
+/// Whether an operator that requires one partition has an input with several.
+fn ignores_partitions(node: &Arc<dyn ExecutionPlan>) -> bool {
+    let required = node.input_distribution_requirements().into_per_child();
+    required.iter().zip(node.children()).any(|(distribution, input)| {
+        matches!(distribution, Distribution::SinglePartition)
+            && input.output_partitioning().partition_count() > 1
+    })
+}
+
+fn would_lose_partitions(plan: &Arc<dyn ExecutionPlan>, options: &ConfigOptions) -> Result<bool> {
+    for stage in stages(plan, options) {
+        if stage.exists(|node| Ok(ignores_partitions(node)))? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// None if Ballista cannot divide the plan. The scheduler reports that when it gets the job.
+fn stages(plan: &Arc<dyn ExecutionPlan>, options: &ConfigOptions) -> Vec<Arc<dyn ExecutionPlan>> {
+    let job = JobId::new("trial");
+    let planned = DefaultDistributedPlanner::new().plan_query_stages(&job, plan.clone(), options);
+    planned.into_iter().flatten().map(|stage| stage as Arc<dyn ExecutionPlan>).collect()
 }
 
 fn collects_left_side(node: &Arc<dyn ExecutionPlan>) -> bool {
@@ -58,10 +93,6 @@ fn would_be_repartitioned(node: &Arc<dyn ExecutionPlan>, options: &ConfigOptions
     if !collects_left_side(node) {
         return false;
     }
-    let job = JobId::new("trial");
-    let planned = DefaultDistributedPlanner::new().plan_query_stages(&job, node.clone(), options);
-    // The scheduler reports such an error when it divides the whole plan.
-    let Ok(stages) = planned else { return false };
-    let last_stage = stages.last().expect("every plan has a stage");
-    !last_stage.children().into_iter().all(collects_left_side)
+    let last_stage = stages(node, options).pop();
+    last_stage.is_some_and(|stage| !stage.children().into_iter().all(collects_left_side))
 }
