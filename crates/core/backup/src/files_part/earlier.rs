@@ -10,8 +10,8 @@ use std::ops::Range;
 /// The blobs of one backup whose chunks exist. It takes about 50 bytes for each object, and 200 for each chunk.
 #[derive(Debug, Default)]
 pub(super) struct EarlierBlobs {
-    /// Ascending, each with its places in `extents`.
-    blobs: Vec<(BlobId, Range<usize>)>,
+    /// Ascending by blob and size, each with its places in `extents`. Versions of different sizes can share a blob.
+    blobs: Vec<((BlobId, u64), Range<usize>)>,
     /// A place in `chunks`, an offset and a length.
     extents: Vec<(usize, u32, u32)>,
     chunks: Vec<ChunkName>,
@@ -38,8 +38,9 @@ impl EarlierBlobs {
             };
             if let Some(extents) = extents.into_iter().map(locate).collect::<Option<Vec<_>>>() {
                 let start = found.extents.len();
+                let size = extents.iter().map(|(_, _, length)| u64::from(*length)).sum();
                 found.extents.extend(extents);
-                found.blobs.push((blob, start..found.extents.len()));
+                found.blobs.push(((blob, size), start..found.extents.len()));
             }
         }
         found.blobs.sort_unstable_by_key(|(blob, _)| *blob);
@@ -57,11 +58,9 @@ impl EarlierBlobs {
 
     /// Where the bytes of a blob of this size are.
     pub(super) fn find(&self, blob: BlobId, size: u64) -> Option<Vec<Extent>> {
-        let at = self.blobs.binary_search_by_key(&blob, |(blob, _)| *blob).ok()?;
+        let at = self.blobs.binary_search_by_key(&(blob, size), |(blob, _)| *blob).ok()?;
         let extent =
             |&(place, offset, length): &_| Extent { chunk: self.chunks[place], offset, length };
-        let extents: Vec<Extent> =
-            self.extents[self.blobs[at].1.clone()].iter().map(extent).collect();
-        (extents.iter().map(|it| u64::from(it.length)).sum::<u64>() == size).then_some(extents)
+        Some(self.extents[self.blobs[at].1.clone()].iter().map(extent).collect())
     }
 }
