@@ -3,12 +3,13 @@
 import base64
 import dataclasses
 import hashlib
+import hmac
 import json
 import time
 from xml.etree import ElementTree
 
 from tests.harness.cluster import DAY_SECONDS
-from tests.harness.s3 import Fields, Gateway, Response
+from tests.harness.s3 import MIB, Fields, Gateway, Response
 
 ENCRYPTED = {"x-amz-server-side-encryption": "AES256"}
 BYPASS = {"x-amz-bypass-governance-retention": "true"}
@@ -125,3 +126,17 @@ class Bucket:
             queries = ({"versionId": it.id, **more} for more in ({}, {"tagging": ""}, {"acl": ""}))
             found[it] = at, [shown(self.request("GET", it.key, b"", None, **query)) for query in queries]
         return found
+
+
+def post(bucket: Bucket, fields: Fields, file: bytes, days: float = 1, prefix: str = "forms/") -> Response:
+    """Sends a form that allows 2 bytes to 1 MiB below a prefix."""
+    conditions = [{"bucket": bucket.name}, ["starts-with", "$key", prefix], ["content-length-range", 2, MIB]]
+    policy = base64.b64encode(json.dumps({"expiration": in_days(days), "conditions": conditions}).encode())
+    signature = base64.b64encode(hmac.digest(bucket.gateway.key.secret.encode(), policy, "sha1"))
+    signed = {"key": "forms/${filename}", "AWSAccessKeyId": bucket.gateway.key.id, "policy": policy.decode(),
+              "signature": signature.decode(), **fields}
+    part = '--end\r\nContent-Disposition: form-data; name="{}"{}\r\n\r\n'
+    text = "".join(f"{part.format(name, '')}{value}\r\n" for name, value in signed.items())
+    body = (text + part.format("file", '; filename="ä b"')).encode() + file + b"\r\n--end--\r\n"
+    headers = {"content-type": "multipart/form-data; boundary=end"}
+    return bucket.gateway.begin_unsigned("POST", f"/{bucket.name}", len(body), headers).send([body]).response()

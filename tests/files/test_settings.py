@@ -1,8 +1,6 @@
 """Policies, forms, quotas, locks, lifecycle rules and encryption, with TLS and users, and their bad input."""
 
-import base64
 import contextlib
-import hmac
 import json
 import subprocess
 from collections.abc import Iterator
@@ -17,8 +15,8 @@ from tests.files.buckets import (
     Bucket,
     customer_key,
     expiry,
-    in_days,
     locked,
+    post,
     rule,
     statement,
 )
@@ -28,7 +26,7 @@ from tests.hadoop.webhdfs import webhdfs
 from tests.harness.checks import eventually, expect
 from tests.harness.cluster import BUCKET, FREE_SOON, MASTER_KEY_FILE, REFUSED, Cluster
 from tests.harness.run import Run
-from tests.harness.s3 import KIB, MIB, PART_BYTES_MIN, Content, Fields, Response
+from tests.harness.s3 import KIB, MIB, PART_BYTES_MIN, Content, Response
 from tests.sagas.api import send
 
 PLANTED = b"the merger is on Friday. "
@@ -100,20 +98,6 @@ def check_policies(cluster: Cluster) -> None:
     expect_audited(cluster, "s3/PutBucketPolicy", '"done"')
 
 
-def post(bucket: Bucket, fields: Fields, file: bytes, days: float = 1) -> Response:
-    """Sends a form that allows 2 bytes to 1 MiB below `forms/`."""
-    conditions = [{"bucket": bucket.name}, ["starts-with", "$key", "forms/"], ["content-length-range", 2, MIB]]
-    policy = base64.b64encode(json.dumps({"expiration": in_days(days), "conditions": conditions}).encode())
-    signature = base64.b64encode(hmac.digest(bucket.gateway.key.secret.encode(), policy, "sha1"))
-    signed = {"key": "forms/${filename}", "AWSAccessKeyId": bucket.gateway.key.id, "policy": policy.decode(),
-              "signature": signature.decode(), **fields}
-    part = '--end\r\nContent-Disposition: form-data; name="{}"{}\r\n\r\n'
-    text = "".join(f"{part.format(name, '')}{value}\r\n" for name, value in signed.items())
-    body = (text + part.format("file", '; filename="ä b"')).encode() + file + b"\r\n--end--\r\n"
-    headers = {"content-type": "multipart/form-data; boundary=end"}
-    return bucket.gateway.begin_unsigned("POST", f"/{bucket.name}", len(body), headers).send([body]).response()
-
-
 def check_forms(cluster: Cluster) -> None:
     bucket, file = Bucket(cluster.gateway("n1"), "forms").create(), Content("form", MIB).whole()
     post(bucket, {}, file, days=-1).expect(403, "an expired form", "AccessDenied")
@@ -161,17 +145,17 @@ def check_locks(cluster: Cluster) -> None:
         root.request("DELETE", key, headers=BYPASS, versionId=ids[key]).expect(403, f"root deletes {key}")
         listed = f"<Delete><Object><Key>{key}</Key><VersionId>{ids[key]}</VersionId></Object></Delete>"
         expect_text(root.request("POST", body=listed.encode(), headers=BYPASS, delete=""), 200, "AccessDenied")
-        cluster.is_refused("files", "mv", f"vault/{key}", f"{BUCKET}/taken")
-        cluster.is_refused("txn", "--then=put key 1", f"--then=mv s3://vault/{key} s3://vault/taken")
         expect_audited(cluster, "s3/DeleteObject", f"vault/{key}", '"refused"', '"root"')
     root.try_set("retention", "", "dir/kept", BYPASS).expect(403, "root ends a retention")
     root.try_set("versioning", "<Status>Suspended</Status>").expect(409, "suspending the versions")
     web = webhdfs(cluster, "n1").with_key(cluster.key)
     web.request("APPEND", "/vault/dir/kept", [b"more"]).expect(403, "an append")
-    for path in ("/vault/dir", "/vault"):
-        web.request("RENAME", path, destination="/taken").expect(403, f"a rename of {path}")
-    expect_audited(cluster, "webhdfs/RENAME", '"refused"')
-    cluster.run("txn", "--then=put key 1", "--then=del s3://vault/held")
+    expect_audited(cluster, "webhdfs/APPEND", '"refused"')
+    web.request("RENAME", "/vault", destination="/taken").expect(403, "a rename of the bucket")
+    # A rename leaves each locked version where it is.
+    cluster.run("files", "mv", "vault/dir/kept", f"{BUCKET}/taken")
+    web.change("RENAME", "/vault/dir", destination="/taken")
+    cluster.run("txn", "--then=put key 1", "--then=mv s3://vault/held s3://vault/taken")
     root.gateway.expect_absent("vault/held")
     web.change("DELETE", "/vault", recursive="true")
     root.request("DELETE").expect(409, "the deletion of the bucket", "BucketNotEmpty")

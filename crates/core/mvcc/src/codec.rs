@@ -47,6 +47,7 @@ pub(crate) mod operation_tag {
     pub(crate) const DELETE: u8 = 3;
     pub(crate) const TXN: u8 = 4;
     pub(crate) const MOVE: u8 = 5;
+    pub(crate) const STAMPED_MOVE: u8 = 6;
 }
 
 /// The kinds of range ends.

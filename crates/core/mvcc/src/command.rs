@@ -141,12 +141,15 @@ pub struct Delete {
 
 /// Give the keys below one prefix another one. They keep their values, lose their leases, and replace keys with their new
 /// names. Needs cluster version 3.
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub struct Move {
     /// The prefix that they have. A key that equals it stays.
     pub from: Bytes,
     /// The prefix that they get. Neither prefix may begin with the other one.
     pub to: Bytes,
+    /// Bytes that each value gets at its start. In a value that begins with the stamp's first byte, they replace as many bytes: an
+    /// earlier stamp. Unless it is empty, it needs cluster version 5.
+    pub stamp: Bytes,
 }
 
 impl Move {
@@ -159,6 +162,15 @@ impl Move {
     /// The new name of a key below `from`.
     pub(crate) fn renamed(&self, key: &[u8]) -> Bytes {
         [&self.to, &key[self.from.len()..]].concat().into()
+    }
+
+    /// The value that a key has under its new name.
+    pub(crate) fn stamped(&self, value: &Bytes) -> Bytes {
+        if self.stamp.is_empty() {
+            return value.clone();
+        }
+        let replaced = if value.first() == self.stamp.first() { self.stamp.len() } else { 0 };
+        [&self.stamp, value.get(replaced..).unwrap_or_default()].concat().into()
     }
 }
 

@@ -216,7 +216,7 @@ mod tests {
     #[test]
     fn a_move_overlaps_no_other_write_and_not_itself() {
         let moved = |from: &'static str, to: &'static str| {
-            TxnOperation::Move(Move { from: from.into(), to: to.into() })
+            TxnOperation::Move(Move { from: from.into(), to: to.into(), ..Move::default() })
         };
         assert_eq!(check(vec![moved("a/", "b/"), put("a/"), put("b/"), moved("c", "d")]), Ok(()));
         assert_eq!(check(vec![moved("a/", "a/b/")]), Err(Refusal::DuplicateKey));

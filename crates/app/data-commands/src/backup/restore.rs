@@ -5,6 +5,7 @@ mod cluster;
 mod files;
 mod files_offline;
 mod files_online;
+mod files_survey;
 mod key_space;
 mod keys;
 mod part;

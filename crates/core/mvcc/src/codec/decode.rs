@@ -174,8 +174,15 @@ fn read_operation(reader: &mut Reader, depth: usize) -> Result<TxnOperation, Dec
         operation_tag::PUT => TxnOperation::Put(read_put(reader)?),
         operation_tag::DELETE => TxnOperation::Delete(read_delete(reader)?),
         operation_tag::TXN => TxnOperation::Txn(read_txn(reader, depth + 1)?),
-        operation_tag::MOVE => {
-            TxnOperation::Move(Move { from: reader.bytes()?, to: reader.bytes()? })
+        tag @ (operation_tag::MOVE | operation_tag::STAMPED_MOVE) => {
+            let mut moved = Move { from: reader.bytes()?, to: reader.bytes()?, ..Move::default() };
+            if tag == operation_tag::STAMPED_MOVE {
+                moved.stamp = reader.bytes()?;
+                if moved.stamp.is_empty() {
+                    return Err(DecodeError::Invalid("an empty stamp"));
+                }
+            }
+            TxnOperation::Move(moved)
         }
         other => return Err(DecodeError::UnknownTag("operation", other.into())),
     })

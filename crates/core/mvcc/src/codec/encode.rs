@@ -160,6 +160,10 @@ fn write_operation(writer: &mut Writer, operation: &TxnOperation) {
         TxnOperation::Put(put) => write_put(writer.u8(operation_tag::PUT), put),
         TxnOperation::Delete(delete) => write_delete(writer.u8(operation_tag::DELETE), delete),
         TxnOperation::Txn(txn) => write_txn(writer.u8(operation_tag::TXN), txn),
+        TxnOperation::Move(moved) if !moved.stamp.is_empty() => {
+            writer.u8(operation_tag::STAMPED_MOVE).bytes(&moved.from).bytes(&moved.to);
+            writer.bytes(&moved.stamp);
+        }
         TxnOperation::Move(moved) => {
             writer.u8(operation_tag::MOVE).bytes(&moved.from).bytes(&moved.to);
         }

@@ -24,7 +24,7 @@ pub(super) fn move_checked(draft: &mut Draft<'_>, moved: &Move) -> Result<Delete
     for kv in keys {
         let key = moved.renamed(&kv.key);
         let previous = draft.current(&key)?;
-        draft.write(&key, kv.value.clone(), LeaseId::NONE, previous);
+        draft.write(&key, moved.stamped(&kv.value), LeaseId::NONE, previous);
         draft.delete_key(kv);
     }
     Ok(DeleteReply { deleted, previous: Vec::new() })

@@ -124,7 +124,10 @@ impl ReferenceModel {
         let of_key = |kv: &crate::KeyValue| {
             let rest = kv.key.strip_prefix(&moved.from[..]).filter(|rest| !rest.is_empty())?;
             let key = [&moved.to, rest].concat().into();
-            Some((kv.key.clone(), Put { key, value: kv.value.clone(), ..Put::default() }))
+            let has_stamp = kv.value.first() == moved.stamp.first();
+            let kept = kv.value.iter().skip(if has_stamp { moved.stamp.len() } else { 0 });
+            let value = moved.stamp.iter().chain(kept).copied().collect();
+            Some((kv.key.clone(), Put { key, value, ..Put::default() }))
         };
         self.live.values().filter_map(of_key).collect()
     }

@@ -284,7 +284,12 @@ impl Node {
     }
 
     fn now(&self) -> Now {
-        Now { time_ms: self.world.time_ms(), write_id: self.world.draw(), confirmed_ms: None }
+        Now {
+            time_ms: self.world.time_ms(),
+            write_id: self.world.draw(),
+            confirmed_ms: None,
+            has_version_5: true,
+        }
     }
 
     async fn write<T>(

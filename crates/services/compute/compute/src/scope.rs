@@ -72,11 +72,14 @@ impl Scope {
     /// Completes once the user has lost the login, or a right that the request depends on.
     pub(crate) async fn withdrawn(&self) -> Error {
         // A refusal is decided by confirmed rights, because this node may not know the user yet.
-        let failure = match self.access.require_login().await {
-            Ok(()) => self.access.withdrawn().await,
-            Err(failure) => failure,
+        let error = match self.access.require_login().await {
+            Ok(()) => tokio::select! {
+                failure = self.access.withdrawn() => Error::from(failure),
+                error = self.storage.withdrawn() => error,
+            },
+            Err(failure) => Error::from(failure),
         };
-        Error::from(failure).about("the user's rights do not cover the job any more")
+        error.about("the user's rights do not cover the job any more")
     }
 
     /// Prints a line on the client's stderr, once.

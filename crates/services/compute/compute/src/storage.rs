@@ -1,8 +1,8 @@
 //! The files that jobs read and write: those of the cluster, and for administrators those on the nodes' own disks.
 //!
 //! # Invariants
-//! - The leader checks the user's rights when it [resolves](Storage::resolve) a name, and again in the entry that publishes an
-//!   [`Output`]. Tasks act as their node, on files that the leader has named.
+//! - The service of files decides what the user may do: when the leader [resolves](Storage::resolve) a name, and in the entry that
+//!   publishes an [`Output`]. Tasks read only what it has granted, and write only staged files.
 //! - A read returns bytes of the version that was resolved, or an error that names the file.
 
 mod compression;
@@ -24,7 +24,7 @@ use futures::StreamExt;
 use futures::stream::BoxStream;
 use synod_access::Access;
 use synod_auth::Need;
-use synod_files_server::Files;
+use synod_files_server::{Files, Grants, Right};
 
 pub(crate) use self::object_store::VersionStore;
 pub use self::object_store::store_url;
@@ -44,14 +44,14 @@ pub type ByteStream = BoxStream<'static, Result<Bytes, Error>>;
 #[derive(Clone, Debug)]
 pub struct Storage {
     access: Access,
-    files: Option<Files>,
+    grants: Option<Grants>,
 }
 
 impl Storage {
     /// Without `files`, there are only those on the nodes' disks.
     #[must_use]
     pub fn new(access: Access, files: Option<Files>) -> Self {
-        Self { access, files }
+        Self { grants: files.map(|files| Grants::new(files, access.clone())), access }
     }
 
     /// The storage of the node that runs a task.
@@ -132,7 +132,29 @@ impl Storage {
     }
 
     pub(crate) fn files(&self) -> Result<&Files, Error> {
-        self.files.as_ref().ok_or_else(|| Error::invalid("this node does not serve stored files"))
+        Ok(self.grants()?.files())
+    }
+
+    fn grants(&self) -> Result<&Grants, Error> {
+        self.grants.as_ref().ok_or_else(|| Error::invalid("this node does not serve stored files"))
+    }
+
+    /// Refuses a caller who may not do something with stored files, and ends the request if that is withdrawn later.
+    async fn require_right(&self, right: Right, url: &str, verb: &str) -> Result<(), Error> {
+        match self.grants()?.require(right, url).await {
+            Err(synod_files_server::Error::Denied(_)) => Err(Error::denied(format!(
+                "permission denied: the user has no right to {verb} this; `synod role get ROLE` shows the rights of a role"
+            ))),
+            required => Ok(required?),
+        }
+    }
+
+    /// Completes once the caller may no longer use a stored file that the request relies on.
+    pub(crate) async fn withdrawn(&self) -> Error {
+        match &self.grants {
+            Some(grants) => grants.withdrawn().await.into(),
+            None => std::future::pending().await,
+        }
     }
 
     /// Refuses a caller who lacks a right, and ends the request if it is withdrawn later.

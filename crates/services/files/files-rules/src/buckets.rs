@@ -123,7 +123,11 @@ impl State {
             return Ok(Decision::Done(()));
         }
         let record = self.new_bucket(name, settings, now)?;
-        Ok(Decision::Propose(Entry::putting(self, keys::bucket(name), record), ()))
+        Ok(Decision::Propose(
+            Entry::putting(self, keys::bucket(name), record)
+                .needing([Action::CREATE_BUCKET.in_bucket(name)]),
+            (),
+        ))
     }
 
     /// The record of a bucket that does not exist yet.
@@ -163,7 +167,7 @@ impl State {
         };
         let guarded = |mut entry: Entry| {
             entry.rights.extend(action.map(|it| it.in_bucket(name)));
-            entry.within(&bucket)
+            entry.needing([Action::DELETE_BUCKET.in_bucket(name)]).within(&bucket)
         };
         if let Some(upload) = self.first(uploads.clone())? {
             return Ok(Decision::Propose(guarded(self.abortion(&upload, now)?), false));

@@ -32,7 +32,7 @@ impl State {
             check.objects += u64::from(!object.version.is_marker);
             check.bytes += object.size;
             if self.is_whole(&object)? {
-                owned += u64::from(object.size > 0 || !object.runs.is_empty());
+                owned += u64::from(object.has_stored_bytes());
             } else {
                 check.broken += 1;
                 check
@@ -43,11 +43,13 @@ impl State {
         for found in
             [keys::UPLOADS, keys::DELETED].into_iter().flat_map(|it| self.scan(keys::prefixed(it)))
         {
-            owned += self.page(keys::pieces_of(blob_of(&found?)?), 1)?.keys.len() as u64;
+            let blob = blob_of(&found?)?;
+            let has_pieces = self.first(keys::pieces_of(blob))?.is_some();
+            owned += u64::from(has_pieces || self.find(keys::inline(blob))?.is_some());
         }
-        // A blob has at most one owner, so counting is enough.
-        check.orphans =
-            (self.count(keys::INLINE)? + self.blobs_with_pieces()?).saturating_sub(owned);
+        // A blob has at most one owner more than it has shares, so counting is enough.
+        let blobs = self.count(keys::INLINE)? + self.blobs_with_pieces()?;
+        check.orphans = (blobs + self.count(keys::SHARES)?).saturating_sub(owned);
         Ok(check)
     }
 
@@ -64,8 +66,8 @@ impl State {
         let is_wanted = |found: &Result<(Name, Blob), Error>| {
             found.as_ref().map_or(true, |(_, blob)| blobs.contains(blob))
         };
-        let found =
-            objects.chain(uploads).filter(is_wanted).take(blobs.len().min(REPORTED_NAMES_MAX));
+        let owners: usize = blobs.iter().map(|blob| self.owner_count(*blob)).sum();
+        let found = objects.chain(uploads).filter(is_wanted).take(owners.min(REPORTED_NAMES_MAX));
         found.map(|found| Ok(found?.0)).collect()
     }
 
@@ -74,11 +76,19 @@ impl State {
     /// # Errors
     /// The state cannot be read.
     pub fn deleted_among(&self, blobs: &BTreeSet<Blob>) -> Result<BTreeSet<Blob>, Error> {
-        let deleted = self.scan(keys::prefixed(keys::DELETED)).map(|found| blob_of(&found?));
-        deleted
-            .filter(|blob| blob.as_ref().map_or(true, |it| blobs.contains(it)))
-            .take(blobs.len())
-            .collect()
+        let mut deletions = BTreeMap::<Blob, usize>::new();
+        for found in self.scan(keys::prefixed(keys::DELETED)) {
+            let blob = blob_of(&found?)?;
+            if blobs.contains(&blob) {
+                *deletions.entry(blob).or_default() += 1;
+            }
+        }
+        deletions.retain(|blob, count| *count == self.owner_count(*blob));
+        Ok(deletions.into_keys().collect())
+    }
+
+    fn owner_count(&self, blob: Blob) -> usize {
+        1 + self.scan(keys::shares_of(blob)).count()
     }
 
     fn is_whole(&self, object: &Object) -> Result<bool, Error> {

@@ -13,6 +13,36 @@ use synod_codec::{DecodeError, Reader, Writer};
 /// The format version of every record.
 const VERSION: u8 = 1;
 
+/// The first byte of an [`Arrival`], which precedes the version.
+const ARRIVAL_TAG: u8 = 2;
+
+/// What an object's record may begin with, from cluster version 5 on. It has a fixed size, so that the rename of a directory can
+/// [stamp](synod_mvcc::Move::stamp) it on records without reading them.
+pub(crate) struct Arrival {
+    pub(crate) time_ms: u64,
+    /// Whether the ACL in the record is void.
+    pub(crate) is_private: bool,
+}
+
+impl Arrival {
+    pub(crate) fn encode(&self) -> Bytes {
+        let mut out = Writer::new();
+        out.u8(ARRIVAL_TAG).u64(self.time_ms).bool(self.is_private);
+        out.into_bytes()
+    }
+
+    /// Removes it from the start of a record that has one.
+    fn take(record: &mut Bytes) -> Result<Option<Self>, DecodeError> {
+        if record.first() != Some(&ARRIVAL_TAG) {
+            return Ok(None);
+        }
+        let mut fields = Reader::new(record.slice(1..));
+        let arrival = Self { time_ms: fields.u64()?, is_private: fields.bool()? };
+        *record = fields.take(fields.remaining())?;
+        Ok(Some(arrival))
+    }
+}
+
 impl Object {
     /// The record.
     #[must_use]
@@ -35,18 +65,21 @@ impl Object {
                 out.u64(self.stored_crc64);
             }
         }
-        out.into_bytes()
+        let Some(time_ms) = self.arrived_ms else { return out.into_bytes() };
+        [Arrival { time_ms, is_private: false }.encode(), out.into_bytes()].concat().into()
     }
 
     /// # Errors
     /// The bytes are no such record.
-    pub fn decode(bytes: Bytes) -> Result<Self, DecodeError> {
+    pub fn decode(mut bytes: Bytes) -> Result<Self, DecodeError> {
+        let arrival = Arrival::take(&mut bytes)?;
         let fields = &mut open(bytes)?;
         let mut object = Self {
             blob: Blob(array(fields)?),
             write_id: fields.u64()?,
             size: fields.varint()?,
             modified_ms: fields.varint()?,
+            arrived_ms: arrival.as_ref().map(|arrival| arrival.time_ms),
             etag: Etag { md5: array(fields)?, parts: fields.u16()? },
             crc64: fields.u64()?,
             checksum: optional(fields, |it| Ok((read_checksum(it)?, read_type(it)?)))?,
@@ -63,6 +96,9 @@ impl Object {
         };
         object.stored_crc64 =
             if object.properties.envelope.is_some() { fields.u64()? } else { object.crc64 };
+        if arrival.is_some_and(|arrival| arrival.is_private) {
+            object.properties.is_public = false;
+        }
         Ok(object)
     }
 

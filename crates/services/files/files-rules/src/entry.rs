@@ -31,7 +31,7 @@ pub enum Decision<T> {
 pub struct Entry {
     /// Its conditions and writes.
     pub txn: Txn,
-    /// What its caller needs beyond the rights that the request itself shows.
+    /// What its caller needs. Each step that changes a bucket or a version adds its own.
     pub rights: Vec<Right>,
     /// A bucket that grows, and by how many bytes. The proposer checks its quota.
     pub growth: Option<(String, u64)>,
@@ -84,9 +84,13 @@ impl Entry {
         if self.txn.compares.contains(&compare) { self } else { self.only_if(compare) }
     }
 
-    pub(crate) fn needing_if(mut self, is_needed: bool, action: Action, name: &Name) -> Self {
-        self.rights.extend(is_needed.then(|| action.on(name)));
+    pub(crate) fn needing(mut self, rights: impl IntoIterator<Item = Right>) -> Self {
+        self.rights.extend(rights);
         self
+    }
+
+    pub(crate) fn needing_if(self, is_needed: bool, action: Action, name: &Name) -> Self {
+        self.needing(is_needed.then(|| action.on(name)))
     }
 
     pub(crate) fn growing(mut self, bucket: &str, bytes: u64) -> Self {
@@ -159,44 +163,6 @@ impl Entry {
         self
     }
 
-    /// The rights to the buckets, objects and directories that it changes. With `reads`, also to read those that it removes.
-    #[must_use]
-    pub fn rights_to_changes(&self, reads: bool) -> Vec<Right> {
-        let mut rights = Vec::new();
-        let mut add = |key: &[u8], is_removed, is_prefix| {
-            let Some(name) =
-                key.strip_prefix(keys::OBJECTS).or_else(|| key.strip_prefix(keys::BUCKETS))
-            else {
-                return;
-            };
-            let name = String::from_utf8_lossy(name);
-            let (bucket, key, writing, removing) = match name.split_once('\0') {
-                Some((bucket, key)) => (bucket, key, Action::PUT_OBJECT, Action::DELETE_OBJECT),
-                None => (&*name, "", Action::CREATE_BUCKET, Action::DELETE_BUCKET),
-            };
-            let right = |action: Action| Right {
-                is_prefix: is_prefix || key.is_empty(),
-                ..action.below(bucket, key)
-            };
-            rights.push(right(if is_removed { removing } else { writing }));
-            rights.extend((reads && is_removed).then(|| right(Action::GET_OBJECT)));
-        };
-        for operation in &self.txn.success {
-            match operation {
-                TxnOperation::Put(put) => add(&put.key, false, false),
-                TxnOperation::Delete(delete) => add(&delete.range.start, true, false),
-                TxnOperation::Move(moved) => {
-                    add(&moved.from, true, true);
-                    add(&moved.to, false, true);
-                }
-                TxnOperation::Range(_) | TxnOperation::Txn(_) => {
-                    unreachable!("an entry only writes")
-                }
-            }
-        }
-        rights
-    }
-
     /// The command for entries that change different keys. Each takes effect or not by itself.
     #[must_use]
     pub fn command(entries: &[Self]) -> Command {
@@ -264,4 +230,6 @@ pub struct Now {
     pub write_id: u64,
     /// The time by which locks end and data expires; `None` while the cluster time is in doubt.
     pub confirmed_ms: Option<u64>,
+    /// Whether the cluster has version 5, so that records may have times of arrival, and share blobs.
+    pub has_version_5: bool,
 }

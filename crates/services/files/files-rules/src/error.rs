@@ -121,6 +121,10 @@ pub enum Refusal {
     NotEncrypted,
     /// The bucket began to encrypt by default during the upload.
     EncryptionBegan,
+    /// An upload that is not encrypted would get bytes that must be.
+    UploadNotEncrypted,
+    /// A policy names a role or an access key in the place of a user.
+    PrincipalIsNoUser,
     /// Another request has changed the file since the append began.
     ChangedDuringAppend,
 }
@@ -216,6 +220,8 @@ impl fmt::Display for Refusal {
             Self::UnwantedCustomerKey => f.write_str("the object is not encrypted with a customer's key: send none"),
             Self::NotEncrypted => f.write_str("the bucket encrypts its objects, and this one is not encrypted: copy it, which encrypts it, instead of a rename or before an append"),
             Self::EncryptionBegan => f.write_str("the bucket has begun to encrypt its objects during the upload: upload again"),
+            Self::UploadNotEncrypted => f.write_str("the upload is not encrypted, but its bucket or the source of the copy is: begin it again, with `x-amz-server-side-encryption: AES256` (`--sse AES256`)"),
+            Self::PrincipalIsNoUser => f.write_str("a principal of the policy is a role or the id of an access key, so its statement would apply to no request: name users instead, which `synod user list` shows"),
             Self::ChangedDuringAppend => f.write_str("another client has changed the file during the append, so nothing was appended"),
         }
     }

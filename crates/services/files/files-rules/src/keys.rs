@@ -11,6 +11,7 @@ pub(crate) const INLINE: &[u8] = b"i";
 pub(crate) const MASTER_KEY: &[u8] = b"k";
 pub(crate) const LIFECYCLES: &[u8] = b"l";
 pub(crate) const RECEIPTS: &[u8] = b"m";
+pub(crate) const SHARES: &[u8] = b"n";
 pub(crate) const OBJECTS: &[u8] = b"o";
 pub(crate) const PIECES: &[u8] = b"p";
 pub(crate) const RESTORES: &[u8] = b"r";
@@ -86,6 +87,19 @@ pub(crate) fn pieces_of(blob: Blob) -> KeyRange {
 
 pub(crate) fn deleted(since_ms: u64, blob: Blob) -> Bytes {
     [DELETED, &since_ms.to_be_bytes(), &blob.0].concat().into()
+}
+
+/// Like [`deleted`], for one of several owners that may give up the blob at the same time.
+pub(crate) fn deleted_share(since_ms: u64, owner: [u8; 16], blob: Blob) -> Bytes {
+    [DELETED, &since_ms.to_be_bytes(), &owner, &blob.0].concat().into()
+}
+
+pub(crate) fn share(blob: Blob, owner: [u8; 16]) -> Bytes {
+    [SHARES, &blob.0, &owner].concat().into()
+}
+
+pub(crate) fn shares_of(blob: Blob) -> KeyRange {
+    prefixed(&[SHARES, &blob.0].concat())
 }
 
 pub(crate) fn receipt(until_ms: u64, request: [u8; 16]) -> Bytes {

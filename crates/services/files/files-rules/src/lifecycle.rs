@@ -5,7 +5,7 @@ use crate::state::{decoded, name_of};
 use crate::{Document, Entry, Error, Name, Now, Object, Refusal, State, Tags, Upload, keys};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use synod_mvcc::KeyValue;
+use synod_mvcc::{Compare, CompareOperator, CompareTarget, KeyRange, KeyValue};
 
 /// The lifecycle rules of a bucket. Their protocol has checked them.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -69,10 +69,14 @@ impl Rule {
         let is_due = match object.version.replaced_ms {
             Some(since_ms) => {
                 newer >= self.old_versions_kept.unwrap_or(0)
-                    && is_older(since_ms, self.old_version_days, time_ms)
+                    && is_older(
+                        since_ms.max(object.arrived_ms.unwrap_or(0)),
+                        self.old_version_days,
+                        time_ms,
+                    )
             }
             None => {
-                is_older(object.modified_ms, self.days, time_ms)
+                is_older(object.arrival_ms(), self.days, time_ms)
                     || self.date_ms.is_some_and(|it| it <= time_ms)
                     || (object.version.is_marker && self.deletes_markers == Some(true))
             }
@@ -96,8 +100,45 @@ pub struct Sweep {
     kinds: &'static [&'static [&'static [u8]]],
     /// The next key, without its kind.
     position: Bytes,
-    /// The last name, and the number of its old versions so far.
-    counted: Option<(Name, u32)>,
+    newer: Newer,
+}
+
+/// The old versions of one name that a sweep has passed and kept.
+#[derive(Clone, Debug, Default)]
+struct Newer {
+    name: Option<Name>,
+    /// Their number, with delete markers.
+    records: u32,
+    /// The keys of the first ones that are no delete markers.
+    keys: Vec<Bytes>,
+}
+
+impl Newer {
+    /// How many of them count against an older version. AWS does not say whether delete markers do, so here they only displace
+    /// other delete markers.
+    fn count_for(&self, object: &Object) -> u32 {
+        if object.version.is_marker {
+            return self.records;
+        }
+        u32::try_from(self.keys.len()).expect("a rule keeps at most so many")
+    }
+
+    fn add(&mut self, key: Bytes, object: &Object, rules: &[&Rule]) {
+        self.records = self.records.saturating_add(1);
+        let is_needed = |rule: &&Rule| rule.old_versions_kept > Some(self.count_for(object));
+        if !object.version.is_marker && rules.iter().any(is_needed) {
+            self.keys.push(key);
+        }
+    }
+
+    /// The conditions that a client has deleted none of them since they were counted.
+    fn still_exist(&self) -> impl Iterator<Item = Compare> {
+        self.keys.iter().map(|key| Compare {
+            range: KeyRange::single(key.clone()),
+            operator: CompareOperator::Greater,
+            target: CompareTarget::Version(0),
+        })
+    }
 }
 
 impl State {
@@ -111,7 +152,7 @@ impl State {
             locked: None,
             kinds: &[keys::ALL_VERSIONS, &[keys::UPLOADS]],
             position: Bytes::new(),
-            counted: None,
+            newer: Newer::default(),
         };
         self.scan(keys::prefixed(keys::LIFECYCLES)).map(|found| found.map(sweep)).collect()
     }
@@ -165,15 +206,22 @@ impl Sweep {
                 is_due.then(aborting).transpose()?
             } else {
                 let object = decoded(&found, Object::decode)?;
-                let newer = self.count(&name, &object);
-                if !matching.iter().any(|it| it.expires(&object, newer, time_ms)) {
+                if self.newer.name.as_ref() != Some(&name) {
+                    self.newer = Newer { name: Some(name.clone()), ..Newer::default() };
+                }
+                let newer = self.newer.count_for(&object);
+                if !matching.iter().any(|rule| rule.expires(&object, newer, time_ms)) {
+                    if object.version.replaced_ms.is_some() {
+                        self.newer.add(found.key, &object, &matching);
+                    }
                     continue;
                 }
                 if object.version.replaced_ms.is_none() && !object.version.is_marker {
                     // The entry may change old versions too, so those wait for the next sweep.
                     self.position = keys::behind(&keys::versions(&name)).slice(1..);
                 }
-                self.expiring(state, &name, &object, now)?
+                let entry = self.expiring(state, &name, &object, now)?;
+                entry.map(|entry| self.newer.still_exist().fold(entry, Entry::only_if))
             };
             bytes += entry.as_ref().map_or(0, Entry::bytes);
             entries.extend(entry);
@@ -182,15 +230,6 @@ impl Sweep {
             }
         }
         Ok(Some(entries))
-    }
-
-    /// The number of old versions of the name that came before this version.
-    fn count(&mut self, name: &Name, object: &Object) -> u32 {
-        let before =
-            self.counted.take().filter(|(last, _)| last == name).map_or(0, |(_, count)| count);
-        let is_old = object.version.replaced_ms.is_some();
-        self.counted = Some((name.clone(), before.saturating_add(is_old.into())));
-        before
     }
 
     fn expiring(

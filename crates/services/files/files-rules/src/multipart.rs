@@ -7,6 +7,7 @@
 use crate::entry::Witness;
 use crate::limits::{PART_BYTES_MIN, PARTS_MAX};
 use crate::state::blob_of;
+use crate::versions::Size;
 use crate::{
     Algorithm, Blob, Checksum, ChecksumType, Conditions, Decision, Entry, Error, Etag, Name, Now,
     Object, Piece, PieceId, Refusal, Run, State, Upload, Version, check_headers, keys, md5,
@@ -68,7 +69,11 @@ impl State {
         if !(1..=PARTS_MAX).contains(&id.part) {
             return Err(Refusal::InvalidPartNumber.into());
         }
-        self.upload(name, id.blob)
+        let upload = self.upload(name, id.blob)?;
+        if self.bucket(name.bucket())?.settings.encrypts && upload.properties.envelope.is_none() {
+            return Err(Refusal::UploadNotEncrypted.into());
+        }
+        Ok(upload)
     }
 
     /// Adds or replaces a part. A majority of its holders has each of its chunks on disk.
@@ -114,8 +119,10 @@ impl State {
         let object = assemble(blob, upload, &parts, now)?;
         check_declared(&object, &parts, completion)?;
         let key = keys::upload(name, blob);
+        let history = self.history(name)?;
+        history.settings().check_encrypted(&object).map_err(|_| Refusal::UploadNotEncrypted)?;
         let (entry, object) =
-            self.history(name)?.replacing(self, object, &completion.conditions, now)?;
+            history.replacing(self, object, Size::Counted, &completion.conditions, now)?;
         Ok(Decision::Propose(entry.if_unchanged(key.clone()).delete(key), object))
     }
 
@@ -190,6 +197,7 @@ pub(crate) fn assemble(
         write_id: now.write_id,
         size: parts.iter().map(|(_, piece)| piece.digests.size).sum(),
         modified_ms: now.time_ms,
+        arrived_ms: None,
         etag: Etag { md5: md5(&md5s), parts: count },
         crc64: checksum(parts, Algorithm::Crc64Nvme, ChecksumType::FullObject)?.crc(),
         checksum: upload.checksum.map(chosen).transpose()?,

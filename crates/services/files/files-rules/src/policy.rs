@@ -137,6 +137,12 @@ impl Policy {
         self.text.clone()
     }
 
+    /// The names of the users that it mentions.
+    pub fn principals(&self) -> impl Iterator<Item = &str> {
+        let names = self.statements.iter().flat_map(|statement| &statement.users);
+        names.map(String::as_str).filter(|name| *name != "*")
+    }
+
     /// Whether it allows something to everybody.
     pub(crate) fn is_public(&self) -> bool {
         self.statements.iter().any(|it| it.allows && it.names("*"))

@@ -94,6 +94,12 @@ impl Properties {
             .collect()
     }
 
+    /// Those that a copy gets. As in S3, it is private and has no locks of its source.
+    #[must_use]
+    pub fn of_copy(self) -> Self {
+        Self { tags: self.tags, envelope: self.envelope, ..Self::default() }
+    }
+
     /// Refuses what a bucket does not take from a client.
     pub(crate) fn check(&self, settings: &Settings) -> Result<(), Refusal> {
         if self.is_public && settings.blocked().refuses_acls {
@@ -152,10 +158,11 @@ impl State {
                 return Err(Refusal::NoObjectLock.into());
             }
             ObjectChange::Retention { retention, bypasses } => {
-                let is_stricter = |(old, new): (Retention, Retention)| {
-                    new.mode >= old.mode && new.until_ms >= old.until_ms
+                // Compliance mode would take from administrators the right to bypass.
+                let is_extension = |(old, new): (Retention, Retention)| {
+                    new.mode == old.mode && new.until_ms >= old.until_ms
                 };
-                if !new.retention.zip(retention).is_some_and(is_stricter) {
+                if !new.retention.zip(retention).is_some_and(is_extension) {
                     is_bypassed = new.check_unretained(bypasses, now)?;
                 }
                 new.retention = retention;
@@ -165,7 +172,8 @@ impl State {
         if new == old.properties {
             return Ok(Decision::Done(old));
         }
-        let (entry, object) = history.updating(Object { properties: new, ..old }, now);
+        let right = Right { version, ..change.action().on(name) };
+        let (entry, object) = history.updating(Object { properties: new, ..old }, [right], now);
         Ok(Decision::Propose(
             entry.needing_if(is_bypassed, Action::BYPASS_GOVERNANCE, name),
             object,

@@ -2,7 +2,7 @@
 
 use crate::limits::HEADERS_BYTES_MAX;
 use crate::{
-    Algorithm, Blob, Checksum, ChecksumType, ChunkId, Digests, PieceId, Properties, Refusal,
+    Algorithm, Blob, Checksum, ChecksumType, ChunkId, Digests, Now, PieceId, Properties, Refusal,
     Settings, Stamp, Version, sealed_size,
 };
 use bytes::Bytes;
@@ -70,6 +70,8 @@ pub struct Object {
     pub size: u64,
     /// When it was written, in milliseconds since 1970.
     pub modified_ms: u64,
+    /// When it got its name, if that may differ from `modified_ms`. Needs cluster version 5.
+    pub arrived_ms: Option<u64>,
     /// Its ETag.
     pub etag: Etag,
     /// The CRC-64/NVME of all its bytes.
@@ -89,6 +91,17 @@ pub struct Object {
 }
 
 impl Object {
+    /// The time from which lifecycle rules count its age, in milliseconds since 1970.
+    #[must_use]
+    pub fn arrival_ms(&self) -> u64 {
+        self.arrived_ms.unwrap_or(self.modified_ms)
+    }
+
+    /// The object with its age counted from now. Below cluster version 5, no record can say that.
+    pub(crate) fn arriving(self, now: Now) -> Self {
+        Self { arrived_ms: now.has_version_5.then_some(now.time_ms), ..self }
+    }
+
     /// The size of a piece with so many of its bytes, as it is stored.
     #[must_use]
     pub fn stored_size_of(&self, size: u64) -> u64 {

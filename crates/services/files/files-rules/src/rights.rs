@@ -2,9 +2,12 @@
 //!
 //! 1. A `Deny` in the bucket's policy refuses, except that `root` may always read and change the policy.
 //! 2. Otherwise a role of the user, an `Allow` in the policy, or a public ACL is enough.
+//!
+//! [Staged names](crate::staging) have rules of their own.
 
+use crate::staging::is_staged;
 use crate::state::StoredBucket;
-use crate::{Document, Error, Name, Policy, State, VersionId};
+use crate::{Document, Error, Name, Policy, State, VersionId, keys};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use synod_auth::{FileNeed, Need};
@@ -61,7 +64,7 @@ actions! {
         LIST_PARTS "ListMultipartUploadParts", PUT_OBJECT_ACL "PutObjectAcl" "PutObjectVersionAcl",
         PUT_OBJECT_TAGGING "PutObjectTagging" "PutObjectVersionTagging",
         DELETE_OBJECT_TAGGING "DeleteObjectTagging" "DeleteObjectVersionTagging", PUT_RETENTION "PutObjectRetention",
-        PUT_LEGAL_HOLD "PutObjectLegalHold";
+        PUT_LEGAL_HOLD "PutObjectLegalHold", DELETE_VERSION_AS_WRITER "DeleteObjectVersion";
     true, Manage: DELETE_VERSION "DeleteObjectVersion", BYPASS_GOVERNANCE "BypassGovernanceRetention",
         RELEASE_LEGAL_HOLD "PutObjectLegalHold";
     false, Any: GET_BUCKET_LOCATION "GetBucketLocation", GET_BUCKET_ACL "GetBucketAcl", GET_BUCKET_CORS "GetBucketCORS",
@@ -142,6 +145,13 @@ pub struct Right {
 }
 
 impl Right {
+    /// Whether only the rules of staged names apply. Users may list and delete those like any others.
+    fn is_of_staging(&self, caller: Principal<'_>) -> bool {
+        let is_deletion = [Action::DELETE_OBJECT, Action::DELETE_VERSION].contains(&self.action);
+        let is_reserved = self.action.is_on_objects && !is_deletion;
+        is_staged(&self.key) && (is_reserved || (caller.meets)(&Need::Root))
+    }
+
     /// What a role must have.
     fn need(&self) -> Need {
         let (bucket, key) = (self.bucket.clone(), self.key.clone());
@@ -177,7 +187,7 @@ impl State {
     ) -> Result<Option<Vec<Need>>, Error> {
         let (mut buckets, mut needs) = (BTreeMap::new(), Vec::new());
         for right in rights {
-            let need = right.need();
+            let need = if right.is_of_staging(caller) { Need::Root } else { right.need() };
             if matches!(need, Need::Login | Need::Root) {
                 needs.push(need);
                 continue;
@@ -208,6 +218,20 @@ impl State {
             }
         }
         Ok(Some(needs))
+    }
+
+    /// The names of users in the policies of all buckets, each with its bucket.
+    ///
+    /// # Errors
+    /// The state cannot be read.
+    pub fn principals(&self) -> Result<Vec<(String, String)>, Error> {
+        let mut principals = Vec::new();
+        for found in self.scan(keys::prefixed(&keys::document(Document::Policy, ""))) {
+            let bucket = String::from_utf8_lossy(&found?.key[1..]).into_owned();
+            let Some((_, policy)) = self.bucket_with_policy(&bucket)? else { continue };
+            principals.extend(policy.principals().map(|user| (bucket.clone(), user.to_owned())));
+        }
+        Ok(principals)
     }
 
     fn bucket_with_policy(&self, name: &str) -> Result<Option<(StoredBucket, Policy)>, Error> {

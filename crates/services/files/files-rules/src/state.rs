@@ -31,6 +31,14 @@ impl State {
         Ok(self.stored_bucket(name)?.bucket)
     }
 
+    /// The revision at which a setting of a bucket last changed; `None` if it does not exist.
+    ///
+    /// # Errors
+    /// The state cannot be read.
+    pub fn settings_revision(&self, bucket: &str) -> Result<Option<Revision>, Error> {
+        Ok(self.find_bucket(bucket)?.map(|stored| stored.revision))
+    }
+
     /// All buckets, by name.
     ///
     /// # Errors

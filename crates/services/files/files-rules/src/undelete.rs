@@ -2,7 +2,7 @@
 
 use crate::limits::PAGE_RESULTS_MAX;
 use crate::state::{decoded, name_of};
-use crate::{Decision, Error, Name, Now, Object, Refusal, State, VersionId, keys};
+use crate::{Action, Decision, Error, Name, Now, Object, Refusal, State, VersionId, keys};
 use synod_mvcc::KeyRange;
 
 /// The result of one step of [`State::undelete`].
@@ -47,7 +47,8 @@ impl State {
         Ok((names, last))
     }
 
-    /// Takes the next step of bringing back the object that a deleted name had at a time.
+    /// Takes the next step of bringing back the object that a deleted name had at a time. Unless the caller `may_erase` delete
+    /// markers, it must copy the object.
     ///
     /// # Errors
     /// [`Refusal::NoSuchBucket`].
@@ -55,6 +56,7 @@ impl State {
         &self,
         name: &Name,
         at_ms: u64,
+        may_erase: bool,
         now: Now,
     ) -> Result<Decision<Undeletion>, Error> {
         let history = self.history(name)?;
@@ -74,11 +76,15 @@ impl State {
             if found.version.is_marker || found.version.replaced_ms.is_some_and(|it| it <= at_ms) {
                 break;
             }
-            if is_overwritten {
+            if is_overwritten || !may_erase {
                 return Ok(Decision::Done(Undeletion::Copy(found.version.id())));
             }
             let step = if newer_count == 0 { Undeletion::Complete } else { Undeletion::Partial };
-            return Ok(Decision::Propose(history.erasing(marker, false, now)?, step));
+            let rights = [Action::PUT_OBJECT.on(name), Action::DELETE_VERSION_AS_WRITER.on(name)];
+            return Ok(Decision::Propose(
+                history.erasing(marker, false, now)?.needing(rights),
+                step,
+            ));
         }
         Ok(Decision::Done(if is_overwritten { Undeletion::TooNew } else { Undeletion::Unchanged }))
     }

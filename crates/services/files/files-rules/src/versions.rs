@@ -8,12 +8,15 @@
 //! - An entry that changes the head requires both of its keys unchanged. So the orders of a name's versions ascend.
 //! - A name has at most one version `null`.
 //! - Only [`History::releasing`] gives up the bytes of a version, and it refuses a locked one.
+//! - Only [`History::writing`] makes a client's object the head. It applies the bucket's guards, and notes rights and growth in the entry.
+//! - From cluster version 5 on, a version with an id keeps its name and its bytes until it is deleted by that id, or expires.
 
 use crate::entry::Witness;
+use crate::staging::is_staged;
 use crate::state::{StoredBucket, decoded};
 use crate::{
-    Action, Decision, Entry, Error, Name, Now, Object, Properties, Refusal, Settings, State,
-    Versioning, keys,
+    Action, Decision, Entry, Error, Name, Now, Object, Refusal, Right, Settings, State, Versioning,
+    keys,
 };
 use bytes::Bytes;
 use std::fmt;
@@ -78,6 +81,14 @@ impl Object {
     }
 }
 
+/// What the size of a new head means for the quota of its bucket.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Size {
+    Added,
+    /// The bucket has had these bytes as parts, or under a name that gives them up.
+    Counted,
+}
+
 /// See the module's documentation.
 #[derive(Debug)]
 pub struct History<'a> {
@@ -124,9 +135,9 @@ impl State {
         let found = history.find(Some(id))?;
         conditions.check_write(found.as_ref().filter(|it| !it.version.is_marker))?;
         let Some(found) = found else { return Ok(Decision::Done(None)) };
-        let entry = history.erasing(&found, bypasses, now)?;
-        let entry =
-            entry.needing_if(history.settings().is_versioned(), Action::DELETE_VERSION, name);
+        let is_versioned = history.settings().is_versioned();
+        let action = if is_versioned { Action::DELETE_VERSION } else { Action::DELETE_OBJECT };
+        let entry = history.erasing(&found, bypasses, now)?.needing([action.on(name)]);
         Ok(Decision::Propose(entry, Some(found.version)))
     }
 }
@@ -199,15 +210,49 @@ impl History<'_> {
         }
     }
 
+    /// Whether a new head gets an id.
+    fn gives_ids(&self) -> bool {
+        self.settings().versioning == Versioning::Enabled && !is_staged(self.name.key())
+    }
+
+    /// Whether the head becomes an old version when the name is written or deleted.
+    pub(crate) fn keeps_head(&self) -> bool {
+        self.head.as_ref().is_some_and(|head| head.version.has_id || self.gives_ids())
+    }
+
+    /// Whether a deletion of the name adds a delete marker.
+    pub(crate) fn deletes_with_marker(&self) -> bool {
+        // Older releases have given versions to staged names, too.
+        let has_versions = || self.keeps_head() || self.older().next().is_some();
+        self.settings().is_versioned() && (!is_staged(self.name.key()) || has_versions())
+    }
+
     /// The place of a new head.
     pub(crate) fn next_version(&self, is_marker: bool, now: Now) -> Version {
-        let versioning = self.settings().versioning;
-        if versioning == Versioning::Never {
+        if !self.settings().is_versioned() {
             return Version::default();
         }
         let by_time = now.time_ms << RANDOM_BITS | now.write_id >> (u64::BITS - RANDOM_BITS);
         let order = by_time.max(self.head.as_ref().map_or(0, |it| it.version.order) + 1);
-        Version { order, has_id: versioning == Versioning::Enabled, is_marker, replaced_ms: None }
+        Version { order, has_id: self.gives_ids(), is_marker, replaced_ms: None }
+    }
+
+    /// Applies the guards of the bucket to a new version: refuses it, or notes its rights and gives it the default retention.
+    pub(crate) fn guarding(
+        &self,
+        entry: Entry,
+        object: &mut Object,
+        now: Now,
+    ) -> Result<Entry, Error> {
+        let settings = self.settings();
+        object.properties.check(&settings)?;
+        settings.check_encrypted(object)?;
+        let entry = entry.needing(object.properties.rights(&self.name));
+        if object.properties.retention.is_none() && self.gives_ids() {
+            object.properties.retention =
+                settings.default_retention.map(|default| default.at(now.time_ms));
+        }
+        Ok(entry)
     }
 
     /// Makes an object the head, and returns it as it is stored.
@@ -215,13 +260,17 @@ impl History<'_> {
         &self,
         entry: Entry,
         mut object: Object,
+        size: Size,
         now: Now,
     ) -> Result<(Entry, Object), Error> {
-        let by_default = self.settings().default_retention.map(|it| it.at(now.time_ms));
-        object.properties.retention = object.properties.retention.or(by_default);
+        let mut entry = self.guarding(entry, &mut object, now)?;
+        if size == Size::Added {
+            entry = entry.growing(self.name.bucket(), self.growth(object.size));
+        }
         let object =
             Object { write_id: now.write_id, version: self.next_version(false, now), ..object };
-        Ok((self.pushing(entry, &object, now)?, object))
+        let entry = self.pushing(entry, &object, now)?;
+        Ok((self.releasing_head(entry, now)?, object))
     }
 
     /// Deletes the name: with a delete marker, which it returns, if the bucket has versions.
@@ -230,17 +279,26 @@ impl History<'_> {
         entry: Entry,
         now: Now,
     ) -> Result<(Entry, Option<Version>), Error> {
-        if self.settings().is_versioned() {
-            let marker = Object { version: self.next_version(true, now), ..Object::empty(now) };
-            return Ok((self.pushing(entry, &marker, now)?, Some(marker.version)));
+        let (entry, marker) = self.unlinking(entry, now)?;
+        Ok((self.releasing_head(entry, now)?, marker))
+    }
+
+    /// Like [`History::deleting`], but the caller sees to the bytes of the head.
+    fn unlinking(&self, entry: Entry, now: Now) -> Result<(Entry, Option<Version>), Error> {
+        let entry = entry.needing([Action::DELETE_OBJECT.on(&self.name)]);
+        if !self.deletes_with_marker() {
+            return Ok((self.if_head_unchanged(entry).delete(keys::object(&self.name)), None));
         }
-        let entry = self.if_head_unchanged(entry).delete(keys::object(&self.name));
-        Ok((
-            self.head
-                .iter()
-                .try_fold(entry, |entry, old| self.releasing(entry, old, false, now))?,
-            None,
-        ))
+        let marker = Object { version: self.next_version(true, now), ..Object::empty(now) };
+        Ok((self.pushing(entry, &marker, now)?, Some(marker.version)))
+    }
+
+    /// Gives up the bytes of a head that is replaced, unless it is kept.
+    fn releasing_head(&self, entry: Entry, now: Now) -> Result<Entry, Error> {
+        match &self.head {
+            Some(head) if !self.keeps_head() => self.releasing(entry, head, false, now),
+            _ => Ok(entry),
+        }
     }
 
     fn pushing(&self, entry: Entry, new: &Object, now: Now) -> Result<Entry, Error> {
@@ -249,8 +307,8 @@ impl History<'_> {
         if old.version.is_marker != new.version.is_marker {
             entry = entry.delete(self.key_of(old));
         }
-        if !new.version.has_id && !old.version.has_id {
-            return self.releasing(entry, old, false, now);
+        if !self.keeps_head() {
+            return Ok(entry);
         }
         if !new.version.has_id
             && let Some(null) = self.find(Some(VersionId::Null))?
@@ -264,47 +322,67 @@ impl History<'_> {
         Ok(entry.put(self.key_of(&old), old.encode()))
     }
 
-    /// Gives the current version another name. It leaves this history, and a delete marker hides the older ones.
+    /// Has the effect of S3's copy to another name and deletion of this one, but moves no bytes.
     pub(crate) fn moving(
         &self,
         entry: Entry,
         to: &Self,
         now: Now,
     ) -> Result<(Entry, Object), Error> {
-        let mut object = self.object(None)?;
+        let object = self.object(None)?;
+        let has_tags = !object.properties.tags.is_empty();
+        let entry = entry.needing([Action::GET_OBJECT.on(&self.name)]);
+        let mut entry = entry.needing_if(has_tags, Action::GET_OBJECT_TAGGING, &self.name);
+        let leaves_bucket = self.name.bucket() != to.name.bucket();
+        let mut size = if leaves_bucket { Size::Added } else { Size::Counted };
+        if !self.keeps_head() {
+            object.properties.check_unlocked(false, now)?;
+            entry = self.unlinking(entry, now)?.0;
+        } else if now.has_version_5 {
+            entry = self.unlinking(entry, now)?.0.sharing(&self.name, &object, now);
+            size = Size::Added;
+        } else {
+            entry = self.surrendering(entry, &object, leaves_bucket, now)?;
+        }
+        let copy = Object { properties: object.properties.of_copy(), ..object };
+        to.writing(entry, copy.arriving(now), size, now)
+    }
+
+    /// Removes the current version for a rename below cluster version 5, where it cannot share its bytes.
+    fn surrendering(
+        &self,
+        entry: Entry,
+        object: &Object,
+        leaves_bucket: bool,
+        now: Now,
+    ) -> Result<Entry, Error> {
         object.properties.check_unlocked(false, now)?;
-        object.properties = Properties { retention: None, legal_hold: None, ..object.properties };
-        let (settings, leaves_bucket) = (self.settings(), self.name.bucket() != to.name.bucket());
-        // A plain write could then replace what only the deletion of a version can remove here.
-        let loses_protection = match settings.versioning {
-            Versioning::Never => false,
-            Versioning::Enabled => leaves_bucket,
-            Versioning::Suspended => object.version.has_id,
-        };
         let mut entry = self.if_head_unchanged(entry).delete(keys::object(&self.name));
-        if settings.is_versioned() && self.older().next().is_some() {
+        if self.older().next().is_some() {
             let version = Version { has_id: true, ..self.next_version(true, now) };
             entry = entry
                 .put(keys::versions(&self.name), Object { version, ..Object::empty(now) }.encode());
         }
-        if leaves_bucket {
-            to.settings().check_encrypted(&object)?;
-            entry = to.adding(entry, object.size);
-        }
-        to.writing(
-            entry.needing_if(loses_protection, Action::DELETE_VERSION, &self.name),
-            object,
-            now,
-        )
+        // A plain write could then replace what only the deletion of a version can remove here.
+        let loses_protection = leaves_bucket || !self.gives_ids();
+        let erasure = if loses_protection {
+            Action::DELETE_VERSION
+        } else {
+            Action::DELETE_VERSION_AS_WRITER
+        };
+        Ok(entry.needing([Action::DELETE_OBJECT.on(&self.name), erasure.on(&self.name)]))
     }
 
     /// The entry that replaces the record of a version, and the new record.
-    pub(crate) fn updating(&self, object: Object, now: Now) -> (Entry, Object) {
+    pub(crate) fn updating(
+        &self,
+        object: Object,
+        rights: impl IntoIterator<Item = Right>,
+        now: Now,
+    ) -> (Entry, Object) {
         let object = Object { write_id: now.write_id, ..object };
-        (
-            self.within_bucket(Entry::putting(self.state, self.key_of(&object), object.encode())),
-            object,
-        )
+        let entry = Entry::putting(self.state, self.key_of(&object), object.encode());
+        (self.within_bucket(entry).needing(rights), object)
     }
 
     /// The entry that deletes a version for good.
@@ -333,7 +411,7 @@ impl History<'_> {
         self.releasing(entry, object, bypasses, now)
     }
 
-    /// Gives up the bytes of a version. Pieces stay for a while, for downloads that have begun.
+    /// Gives up the bytes of a version.
     pub(crate) fn releasing(
         &self,
         entry: Entry,
@@ -343,22 +421,13 @@ impl History<'_> {
     ) -> Result<Entry, Error> {
         let is_bypassed = object.properties.check_unlocked(bypasses, now)?;
         let entry = entry.needing_if(is_bypassed, Action::BYPASS_GOVERNANCE, &self.name);
-        Ok(match object.runs.is_empty() {
-            true => entry.delete(keys::inline(object.blob)),
-            false => entry.put(keys::deleted(now.time_ms, object.blob), Bytes::new()),
-        })
+        self.state.disowning(entry, &self.name, object, now)
     }
 
     /// By how many bytes the bucket grows with a new head of this size.
     #[must_use]
     pub fn growth(&self, size: u64) -> u64 {
-        let is_replaced =
-            |it: &&Object| !it.version.has_id && self.settings().versioning != Versioning::Enabled;
-        size.saturating_sub(self.head.as_ref().filter(is_replaced).map_or(0, |it| it.size))
-    }
-
-    /// Notes that an entry writes a new head of this size, for the bucket's quota.
-    pub(crate) fn adding(&self, entry: Entry, size: u64) -> Entry {
-        entry.growing(self.name.bucket(), self.growth(size))
+        let replaced = self.head.as_ref().filter(|_| !self.keeps_head());
+        size.saturating_sub(replaced.map_or(0, |head| head.size))
     }
 }

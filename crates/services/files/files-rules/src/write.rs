@@ -1,12 +1,11 @@
 //! Decides on puts, deletions and renames of objects.
 //!
 //! # Invariants
-//! - A blob has one owner: a version, an upload, or the record that it was deleted. An entry that ends one ownership
-//!   begins the next.
-//! - Only an entry that requires the key of its writer creates a piece.
+//! Only an entry that requires the key of its writer creates a piece.
 
 use crate::entry::Witness;
 use crate::multipart::assemble;
+use crate::versions::Size;
 use crate::{
     Algorithm, Blob, ChecksumType, Conditions, Decision, Digests, Encryption, Entry, Error, Etag,
     Hasher, Headers, History, Name, Now, Object, Piece, PieceId, Properties, Refusal, Run, State,
@@ -56,6 +55,7 @@ impl Content {
             write_id: now.write_id,
             size: digests.size,
             modified_ms: now.time_ms,
+            arrived_ms: None,
             etag: Etag { md5: digests.md5, parts: 0 },
             crc64: digests.crc64(),
             checksum: checksum.map(|checksum| (checksum, ChecksumType::FullObject)),
@@ -100,6 +100,7 @@ impl History<'_> {
         &self,
         state: &State,
         object: Object,
+        size: Size,
         conditions: &Conditions,
         now: Now,
     ) -> Result<(Entry, Object), Error> {
@@ -107,7 +108,7 @@ impl History<'_> {
         conditions.check_write(self.current())?;
         let old = self.current().map(|it| it.blob);
         assert_ne!(old, Some(object.blob), "a write that took effect is not decided again");
-        self.writing(Entry::blank(state), object, now)
+        self.writing(Entry::blank(state), object, size, now)
     }
 }
 
@@ -138,9 +139,9 @@ impl State {
         let (history, object) =
             (self.check_put(name, options)?, content.object(blob, options, now));
         history.settings().check_encrypted(&object).map_err(|_| Refusal::EncryptionBegan)?;
-        let (entry, object) = history.replacing(self, object, &options.conditions, now)?;
-        let entry = self
-            .storing(history.adding(entry, object.size), [(PieceId { blob, part: 1 }, content)])?;
+        let (entry, object) =
+            history.replacing(self, object, Size::Added, &options.conditions, now)?;
+        let entry = self.storing(entry, [(PieceId { blob, part: 1 }, content)])?;
         Ok(Decision::Propose(entry, object))
     }
 
@@ -182,7 +183,7 @@ impl State {
         let history = self.history(name)?;
         conditions.check_write(history.current())?;
         let entry = match (history.current(), *conditions == Conditions::default()) {
-            _ if history.settings().is_versioned() => Entry::blank(self),
+            _ if history.deletes_with_marker() => Entry::blank(self),
             (None, _) => return Ok(Decision::Done(None)),
             (_, true) => Entry::new(self, keys::object(name), Witness::Deletion),
             (_, false) => Entry::new(self, keys::object(name), Witness::ConditionalDeletion),
@@ -213,7 +214,7 @@ impl State {
     }
 
     /// Replaces the headers, tags and ACL of an object, if it still has this blob: a copy onto itself. No bytes move. The result is `None`
-    /// if the object was replaced.
+    /// if the object was replaced, or must be kept as a version.
     ///
     /// # Errors
     /// As [`State::check_put`], and [`Refusal::NoSuchKey`].
@@ -226,7 +227,7 @@ impl State {
     ) -> Result<Decision<Option<Object>>, Error> {
         let history = self.check_put(name, options)?;
         let old = history.object(None)?;
-        if old.blob != blob {
+        if old.blob != blob || history.keeps_head() {
             return Ok(Decision::Done(None));
         }
         old.properties.check_unlocked(false, now)?;
@@ -234,11 +235,12 @@ impl State {
             Properties { envelope: old.properties.envelope, ..options.properties.clone() };
         let object = Object {
             modified_ms: now.time_ms,
+            arrived_ms: None,
             headers: options.headers.clone(),
             properties,
             ..old
         };
-        let (entry, object) = history.updating(object, now);
+        let (entry, object) = history.updating(object, options.properties.rights(name), now);
         Ok(Decision::Propose(entry, Some(object)))
     }
 

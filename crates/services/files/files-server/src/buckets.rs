@@ -3,7 +3,7 @@
 use crate::limits::DAY_MS;
 use crate::rights::allows;
 use crate::shared::blocking;
-use crate::{Error, Files, usage};
+use crate::{Error, Files, principals, usage};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use synod_access::{Access, AuditResult};
@@ -121,6 +121,9 @@ impl Files {
             self.shared.cluster.require_version_4()?;
         }
         match change {
+            BucketChange::Policy(Some(policy)) => {
+                principals::check(&self.shared, bucket, policy).await?
+            }
             BucketChange::Encryption(true) => drop(self.master_key().await?),
             BucketChange::Lock(Some(default)) => {
                 self.check_retention(|time_ms| Some(default.at(time_ms)))?

@@ -3,7 +3,7 @@
 use crate::Error;
 use crate::error::{STARTING, is_transient};
 use crate::limits::{RETRY_DELAY, WAIT_TIMEOUT};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use synod_access::{Access, AccessControl, ClusterClock, Context, GroupFinder, draw};
 use synod_catalog::{Copies, SlotTable};
@@ -29,7 +29,8 @@ pub(crate) struct Cluster {
     files: OnceLock<(GroupId, Access)>,
     /// With the revision of group 0 that it was read at.
     placement: Mutex<Option<(Revision, Arc<Placement>)>>,
-    has_version_4: AtomicBool,
+    /// The cluster version when it was last read. It only rises.
+    version: AtomicU32,
 }
 
 impl Cluster {
@@ -42,7 +43,7 @@ impl Cluster {
             finder,
             files: OnceLock::new(),
             placement: Mutex::default(),
-            has_version_4: AtomicBool::default(),
+            version: AtomicU32::default(),
         }
     }
 
@@ -52,15 +53,24 @@ impl Cluster {
 
     pub(crate) async fn now(&self) -> Result<Now, Error> {
         let (time_ms, write_id) = (self.clock().stamp_ms().await, u64::from_le_bytes(draw()?));
-        Ok(Now { time_ms, write_id, confirmed_ms: self.clock().confirmed_ms() })
+        Ok(Now {
+            time_ms,
+            write_id,
+            confirmed_ms: self.clock().confirmed_ms(),
+            has_version_5: self.has_version(5),
+        })
     }
 
     /// Refuses what needs the records of cluster version 4, until the cluster has it.
     pub(crate) fn require_version_4(&self) -> Result<(), Error> {
-        let has_it =
-            self.has_version_4.load(Ordering::Relaxed) || self.meta.status().cluster_version >= 4;
-        self.has_version_4.fetch_or(has_it, Ordering::Relaxed);
-        if has_it { Ok(()) } else { Err(Refusal::NeedsVersion4.into()) }
+        if self.has_version(4) { Ok(()) } else { Err(Refusal::NeedsVersion4.into()) }
+    }
+
+    fn has_version(&self, version: u32) -> bool {
+        if self.version.load(Ordering::Relaxed) < version {
+            self.version.fetch_max(self.meta.status().cluster_version, Ordering::Relaxed);
+        }
+        self.version.load(Ordering::Relaxed) >= version
     }
 
     /// The node's own access to the group of files, while it leads that group.

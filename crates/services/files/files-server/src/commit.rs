@@ -10,6 +10,7 @@ use crate::limits::{RETRY_DELAY, WAIT_TIMEOUT};
 use crate::rights::{self, Granted, audited};
 use crate::shared::Shared;
 use crate::{Error, usage};
+use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use synod_access::{Access, Failure, FirstState, Refused, read_decide_commit};
 use synod_files_rules::{Decision, Entry, Now, Right, State};
@@ -43,16 +44,22 @@ impl<'a> Request<'a> {
         Ok(self.grant(&[]).await?.0)
     }
 
-    async fn grant(&self, further: &[Right]) -> Result<(State, Granted), Error> {
+    pub(crate) async fn grant(&self, further: &[Right]) -> Result<(State, Granted), Error> {
         rights::require(&self.shared.cluster, &self.access, [self.rights, further]).await
     }
 
-    /// Refuses entries that exceed the caller's rights or a quota.
+    /// Refuses entries that exceed the caller's rights, or together a quota. No client's entry is proposed without its result.
     pub(crate) async fn admit(&self, entries: &[Entry]) -> Result<Granted, Error> {
-        let further: Vec<Right> = entries.iter().flat_map(|it| it.rights.clone()).collect();
+        let mut further: Vec<Right> =
+            entries.iter().flat_map(|entry| entry.rights.clone()).collect();
+        further.retain(|right| !self.rights.contains(right));
         let (_, granted) = self.grant(&further).await?;
-        for (bucket, bytes) in entries.iter().filter_map(|it| it.growth.as_ref()) {
-            usage::check_quota(self.shared, bucket, *bytes).await?;
+        let mut growths = BTreeMap::<&str, u64>::new();
+        for (bucket, bytes) in entries.iter().filter_map(|entry| entry.growth.as_ref()) {
+            *growths.entry(bucket).or_default() += bytes;
+        }
+        for (bucket, bytes) in growths {
+            usage::check_quota(self.shared, bucket, bytes).await?;
         }
         Ok(granted)
     }

@@ -3,7 +3,7 @@
 use crate::limits::{ENTRY_KEYS_MAX, PAGE_BYTES_MAX, UNDELETES_AT_ONCE_MAX};
 use crate::rights::audited;
 use crate::shared::blocking;
-use crate::{Body, Error, Files};
+use crate::{Error, Files};
 use futures::{StreamExt, TryStreamExt, stream};
 use std::collections::{BTreeMap, BTreeSet};
 use synod_access::Access;
@@ -210,8 +210,9 @@ impl Files {
     ) -> Result<Option<Undeletion>, Error> {
         let rights = [Action::PUT_OBJECT.on(&name)];
         let request = self.request(access, &rights)?;
+        let may_erase = self.allows(access, &Action::DELETE_VERSION_AS_WRITER.on(&name));
         let id = loop {
-            match request.write(|state, now| state.undelete(&name, at_ms, now)).await? {
+            match request.write(|state, now| state.undelete(&name, at_ms, may_erase, now)).await? {
                 Undeletion::Partial => {}
                 Undeletion::Copy(id) => break id,
                 result => return Ok(Some(result)),
@@ -219,7 +220,7 @@ impl Files {
         };
         let source = self.open_for(access, name.clone(), Some(id), &[Action::GET_OBJECT]).await?;
         let old = source.object().clone();
-        let mut download = match source.read(0..old.size).await {
+        let mut download = match source.clone().read(0..old.size).await {
             Err(Error::Refused(Refusal::NeedsCustomerKey)) => return Ok(None),
             download => download?,
         };
@@ -234,10 +235,10 @@ impl Files {
                 tags: old.properties.tags,
                 ..Properties::default()
             },
-            encryption: old.properties.envelope.map_or(Encryption::Default, |_| Encryption::Master),
+            encryption: Encryption::Default,
         };
         let copying = async {
-            let mut put = self.begin_put(access, name.clone(), options, Body::of(old.size)).await?;
+            let mut put = self.begin_copy(access, &source, name.clone(), options).await?;
             while let Some(data) = download.next().await? {
                 put.write(&data).await?;
             }

@@ -14,7 +14,7 @@ use std::ops::Range;
 use synod_access::Access;
 use synod_chunk_store::{BLOCK_BYTES, IndexEntry};
 use synod_files_rules::{
-    Action, Algorithm, Blob, ChecksumHasher, Cipher, Key, Name, Object, PLAIN_BLOCK_BYTES, Piece,
+    Action, Algorithm, ChecksumHasher, Cipher, Key, Name, Object, PLAIN_BLOCK_BYTES, Piece,
     PieceId, Refusal, Right, Settings, State, VersionId, sealed_range,
 };
 use tracing::error;
@@ -86,29 +86,6 @@ impl Files {
             settings: history.settings(),
             ..OpenObject::new(self, (access, rights), name, object, &state)?
         })
-    }
-
-    /// Opens an object if it has this blob; `None` if the name has another one. The bytes of a blob never change,
-    /// so this asks no other node if the local state has it.
-    pub async fn open_blob(
-        &self,
-        access: &Access,
-        name: Name,
-        blob: Blob,
-    ) -> Result<Option<OpenObject>, Error> {
-        let rights = vec![Action::GET_OBJECT.on(&name)];
-        let find = |state: &State| {
-            let object =
-                state.object(&name)?.filter(|it| it.blob == blob).ok_or(Refusal::NoSuchKey)?;
-            Ok((object, state.clone()))
-        };
-        match self.request(access, &rights)?.check(find).await {
-            Ok((object, state)) => {
-                OpenObject::new(self, (access, rights), name, object, &state).map(Some)
-            }
-            Err(Error::Refused(Refusal::NoSuchKey | Refusal::NoSuchBucket)) => Ok(None),
-            Err(error) => Err(error),
-        }
     }
 }
 

@@ -18,6 +18,7 @@ mod buckets;
 mod cluster;
 mod collect;
 mod commit;
+mod copy;
 mod definitions;
 mod delete;
 mod error;
@@ -26,11 +27,13 @@ mod export;
 mod fetch;
 mod files;
 mod get;
+mod grants;
 mod hold;
 mod key_locks;
 pub mod limits;
 mod master_keys;
 mod memory;
+mod principals;
 mod publish;
 mod put;
 mod repair;
@@ -53,10 +56,11 @@ pub use error::Error;
 pub use export::Export;
 pub use files::{Files, Parts};
 pub use get::{Download, OpenObject};
+pub use grants::{Grants, ReadGrant};
 pub use hold::Hold;
 pub use master_keys::MasterKeys;
 pub use put::{Body, ObjectTarget, PartTarget, Put, Written};
-pub use restore::{Restore, RestoreItem, Restored};
+pub use restore::{Restore, RestoreItem, RestoreKind, Restored};
 pub use service::{DIRECTORY, FilesOptions, FilesService};
 pub use status::{Check, Condition, Lost, MemberStore, Problems, Status, StoreStatus};
 pub use stream::FileStream;
@@ -66,7 +70,7 @@ pub use synod_files_rules::{
     Definition, DefinitionChange, DefinitionKind, DefinitionRefusal, Digests, Directory, Document,
     Encryption, Envelope, Etag, Etags, FILES, FileChange, Hasher, Headers, IfExists, Item, Key,
     Lifecycle, ListRequest, Listed, Mode, Name, NewFile, Object, ObjectChange, Page, Path, Piece,
-    Policy, Properties, PublicAccessBlock, PutOptions, RecordCheck, Refusal, Retention, Right,
-    Rule, Run, Saved, Settings, State, Summary, Tags, Upload, Usage, Version, VersionId,
-    Versioning, check_bucket_name, check_s3_bucket_name, md5,
+    Policy, Properties, PublicAccessBlock, PutOptions, RecordCheck, Refusal, RestoreScope,
+    Retention, Right, Rule, Run, Saved, Settings, State, Summary, Survey, Tags, Upload, Usage,
+    Version, VersionId, Versioning, check_bucket_name, check_s3_bucket_name, md5,
 };

@@ -165,3 +165,6 @@ pub(crate) const RESTORE_CHECKPOINT_RECORDS: usize = 1000;
 
 /// The same after so many bytes.
 pub(crate) const RESTORE_CHECKPOINT_BYTES: u64 = 64 << 20;
+
+/// How often the principals of all policies are compared with the roles and access keys. It takes up to a second.
+pub(crate) const PRINCIPALS_INTERVAL: Duration = Duration::from_secs(30);

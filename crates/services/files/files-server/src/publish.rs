@@ -1,11 +1,19 @@
 //! Makes the output of a job visible, which the nodes have staged under a name of their own.
 //!
-//! The job's user needs the right to the output alone, so the source must never be a name that a client has chosen.
+//! The job's user needs the rights to the output alone.
 
 use crate::tree::below;
 use crate::{Error, Files};
 use synod_access::Access;
-use synod_files_rules::{Action, Conditions, Name, Path};
+use synod_files_rules::staging::is_staged;
+use synod_files_rules::{Action, Conditions, Decision, Name, Path};
+
+fn without_staged_rights<T>(mut decision: Decision<T>) -> Decision<T> {
+    if let Decision::Propose(entry, _) = &mut decision {
+        entry.rights.retain(|right| !is_staged(&right.key));
+    }
+    decision
+}
 
 impl Files {
     /// Renames a directory with `count` objects in one entry: see [`synod_files_rules::State::rename_complete`].
@@ -17,7 +25,9 @@ impl Files {
         output: &Path,
     ) -> Result<(), Error> {
         self.request(access, &[below(Action::PUT_OBJECT, output)])?
-            .write_confirmed(|state, now| state.rename_complete(staged, count, output, now))
+            .write_confirmed(|state, now| {
+                state.rename_complete(staged, count, output, now).map(without_staged_rights)
+            })
             .await
     }
 
@@ -29,7 +39,9 @@ impl Files {
         output: &Name,
     ) -> Result<(), Error> {
         self.request(access, &[Action::PUT_OBJECT.on(output)])?
-            .write_confirmed(|state, now| state.rename(staged, output, &Conditions::absent(), now))
+            .write_confirmed(|state, now| {
+                state.rename(staged, output, &Conditions::absent(), now).map(without_staged_rights)
+            })
             .await
             .map(drop)
     }

@@ -174,12 +174,13 @@ impl Files {
     /// Begins a piece that its caller commits.
     pub(crate) async fn begin_piece(
         &self,
-        access: &Access,
+        (access, right): (&Access, Right),
         (name, id): (&Name, PieceId),
         (body, is_inline): (Body, bool),
         cipher: Option<Cipher>,
     ) -> Result<Put<()>, Error> {
-        let (rights, name) = (vec![Action::PUT_OBJECT.on(name)], name.clone());
+        let rights = vec![right];
+        let name = name.clone();
         let common =
             Common { files: self.clone(), access: access.clone(), rights, name, id, cipher };
         Put::begin(common, (), body, is_inline).await
@@ -243,6 +244,10 @@ impl<T> Put<T> {
             }
         }
         Ok(())
+    }
+
+    pub(crate) fn encrypts(&self) -> bool {
+        self.common.cipher.is_some()
     }
 
     /// The number of bytes that it still takes.

@@ -10,13 +10,14 @@ use crate::limits::{
     RESTORE_BUFFERED_BYTES_MAX, RESTORE_CHECKPOINT_BYTES, RESTORE_CHECKPOINT_RECORDS,
     RESTORE_PUTS_MAX,
 };
-use crate::{Body, Error, Files, Put};
+use crate::shared::blocking;
+use crate::{Body, Error, Files, Put, usage};
 use bytes::{Bytes, BytesMut};
 use synod_access::{Access, Failure};
 use synod_catalog::{is_restore_pending, set_restore_pending};
 use synod_files_rules::{
-    Action, Content, Decision, Digests, Name, Object, Piece, PieceId, Progress, Refusal, Saved,
-    State,
+    Action, Content, Decision, Digests, Encryption, Name, Now, Object, Piece, PieceId, Progress,
+    Refusal, RestoreScope, Saved, State, Survey,
 };
 use synod_mvcc::Revision;
 use tokio::sync::mpsc::Receiver;
@@ -29,6 +30,18 @@ pub enum RestoreItem {
     Record(Bytes, Bytes),
     /// The next bytes of the last object.
     Data(Bytes),
+}
+
+/// See [`RestoreScope`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum RestoreKind {
+    /// All of the backup with this id. The cluster records the progress, what clients have deleted since the first beginning stays
+    /// deleted, and the restore is pending until [`Files::end_restore`].
+    Whole(u64),
+    /// Every absent object is created.
+    Part,
+    /// Every absent object is created as a copy.
+    Copies,
 }
 
 /// What a restore has done.
@@ -62,6 +75,9 @@ struct Target {
     access: Access,
     /// The revision at which the restore first began, if that is recorded.
     begun: Option<Revision>,
+    scope: RestoreScope,
+    /// Whether a restore was pending before this call.
+    awaits_files: bool,
 }
 
 /// The bytes of one object.
@@ -73,13 +89,37 @@ struct Source<'a> {
 }
 
 impl Files {
-    /// Begins or continues a restore. With the id of a backup, the cluster records its progress, and what clients have deleted
-    /// since it first began stays deleted, and the restore is pending until [`Files::end_restore`]. Without one, every absent
-    /// object is created. The node must have the master keys with the ids `master_keys`. For administrators.
+    /// Compares records of a backup with the cluster. Refuses a part that the policy or the quota of its bucket would refuse, if the
+    /// records before these add `added_bytes`. For administrators.
+    pub async fn survey_restore(
+        &self,
+        access: &Access,
+        records: Vec<Saved>,
+        scope: RestoreScope,
+        added_bytes: u64,
+    ) -> Result<Survey, Error> {
+        let state = self.request(access, &[Action::ROOT.anywhere()])?.confirmed_state().await?;
+        let now = self.shared.cluster.now().await?;
+        let bucket = records.iter().find_map(|record| match record {
+            Saved::Object(name, _) if scope != RestoreScope::Whole => {
+                Some(name.bucket().to_owned())
+            }
+            _ => None,
+        });
+        let mut survey = blocking(move || state.survey(&records, scope, now)).await?;
+        survey.added_bytes = survey.added_bytes.saturating_add(added_bytes);
+        if let Some(bucket) = bucket {
+            self.require(access, &survey.rights).await?;
+            usage::check_quota(&self.shared, &bucket, survey.added_bytes).await?;
+        }
+        Ok(survey)
+    }
+
+    /// Begins or continues a restore. The node must have the master keys with the ids `master_keys`. For administrators.
     pub async fn begin_restore(
         &self,
         access: &Access,
-        backup: Option<u64>,
+        kind: RestoreKind,
         master_keys: &[u64],
     ) -> Result<Restore, Error> {
         access.require_root().await?;
@@ -90,11 +130,22 @@ impl Files {
             self.shared.cluster.require_version_4()?;
             self.master_key().await?;
         }
-        let mut target = Target { files: self.clone(), access: access.clone(), begun: None };
+        let scope = match kind {
+            RestoreKind::Whole(_) => RestoreScope::Whole,
+            RestoreKind::Part => RestoreScope::Part,
+            RestoreKind::Copies => RestoreScope::Copies,
+        };
+        let mut target = Target {
+            files: self.clone(),
+            access: access.clone(),
+            begun: None,
+            scope,
+            awaits_files: false,
+        };
         let mut tracked = None;
-        if let Some(backup) = backup {
+        if let RestoreKind::Whole(backup) = kind {
             self.ready()?;
-            self.set_restore_pending(true).await?;
+            target.awaits_files = self.set_restore_pending(true).await?;
             target.record_position(backup, &Bytes::new()).await?;
             tracked = self
                 .shared
@@ -158,9 +209,15 @@ impl Restore {
         while let Some(item) = items.recv().await {
             let RestoreItem::Record(key, value) = item else { return Err(malformed()) };
             let saved = Saved::decode(&key, value).ok().filter(|_| key > self.position);
-            bytes += self.restore(saved.ok_or_else(malformed)?, &mut items).await?;
+            let saved = saved.ok_or_else(malformed)?;
+            // A repeated restore finds itself pending, and must not take that for a reason to complete this bucket.
+            let is_final = matches!(saved, Saved::Bucket(..)) && !self.target.awaits_files;
+            bytes += self.restore(saved, &mut items).await?;
             (self.position, records) = (key, records + 1);
-            if records >= RESTORE_CHECKPOINT_RECORDS || bytes >= RESTORE_CHECKPOINT_BYTES {
+            if is_final
+                || records >= RESTORE_CHECKPOINT_RECORDS
+                || bytes >= RESTORE_CHECKPOINT_BYTES
+            {
                 self.checkpoint().await?;
                 (records, bytes) = (0, 0);
             }
@@ -176,23 +233,26 @@ impl Restore {
         items: &mut Receiver<RestoreItem>,
     ) -> Result<u64, Error> {
         let key = saved.key();
-        let is_wanted = self.target.is_wanted(&self.target.files.shared.cluster.state()?, &key)?;
         if saved.needs_version_4() {
             self.target.files.shared.cluster.require_version_4()?;
         }
         let root = [Action::ROOT.anywhere()];
         let (name, object) = match saved {
             Saved::Object(name, object) => (name, object),
-            Saved::Bucket(bucket, documents) if is_wanted => {
-                let request = self.target.files.request(&self.target.access, &root)?;
-                let decide = |state: &State, now| match self.target.is_wanted(state, &key)? {
-                    true => state.restore_bucket(&bucket, &documents, now),
-                    false => Ok(Decision::Done(())),
+            Saved::Bucket(bucket, documents) => {
+                let Target { files, access, scope, awaits_files, .. } = &self.target;
+                let request = files.request(access, &root)?;
+                let decide = |state: &State, now| {
+                    let exists = state.settings_revision(&bucket.name)?.is_some();
+                    if !exists && !self.target.is_wanted(state, &key)? {
+                        return Ok(Decision::Done(()));
+                    }
+                    state.restore_bucket((&bucket, &documents), *scope, *awaits_files, now)
                 };
                 request.write(decide).await?;
                 return Ok(0);
             }
-            Saved::Definition(definition) if is_wanted => {
+            Saved::Definition(definition) => {
                 let request = self.target.files.request(&self.target.access, &root)?;
                 let decide = |state: &State, _| match self.target.is_wanted(state, &key)? {
                     true => state.restore_definition(&definition),
@@ -201,7 +261,6 @@ impl Restore {
                 request.write(decide).await?;
                 return Ok(0);
             }
-            Saved::Bucket(..) | Saved::Definition(_) => return Ok(0),
         };
         let size = object.stored_size();
         if object.version.is_marker || object.version.replaced_ms.is_some() {
@@ -214,9 +273,7 @@ impl Restore {
             self.last_versioned = Some((name.clone(), is_head));
         }
         let mut source = Source { items: Some(items), buffer: Bytes::new(), rest: size };
-        if !is_wanted {
-            self.count(None);
-        } else if size <= RESTORE_BUFFERED_BYTES_MAX {
+        if size <= RESTORE_BUFFERED_BYTES_MAX {
             let (mut buffered, target) = (source.buffered().await?, self.target.clone());
             self.wait_for_puts(RESTORE_PUTS_MAX - 1).await?;
             self.puts.spawn(async move { target.create(key, name, object, &mut buffered).await });
@@ -263,6 +320,25 @@ impl Target {
         }
     }
 
+    /// Whether a version is to be restored. A client's write to its name does not displace it if the bucket keeps versions.
+    fn has_place(
+        &self,
+        state: &State,
+        (key, name, object): (&Bytes, &Name, &Object),
+        now: Now,
+    ) -> Result<bool, synod_files_rules::Error> {
+        let Some(version) = state.place_of(name, object.version, self.scope, now)? else {
+            return Ok(false);
+        };
+        if version.replaced_ms.is_none() {
+            return self.is_wanted(state, key);
+        }
+        self.is_wanted(
+            state,
+            &Saved::Object(name.clone(), Object { version, ..object.clone() }).key(),
+        )
+    }
+
     async fn record_position(&self, backup: u64, position: &Bytes) -> Result<(), Error> {
         self.files
             .request(&self.access, &[Action::ROOT.anywhere()])?
@@ -293,26 +369,37 @@ impl Target {
     ) -> Result<bool, Error> {
         let (Self { files, access, .. }, root) = (self, [Action::ROOT.anywhere()]);
         let (request, now) = (files.request(access, &root)?, files.shared.cluster.now().await?);
-        let has_place = |state: &State| {
-            Ok(state.place_of(name, object.version, now)?.ok_or(Refusal::AlreadyExists)?)
+        let settings = |state: &State| match self.has_place(state, (key, name, object), now)? {
+            true => Ok(state.bucket(name.bucket())?.settings),
+            false => Err(Refusal::AlreadyExists.into()),
         };
-        match request.check(has_place).await {
+        let settings = match request.check(settings).await {
             Err(Error::Refused(Refusal::AlreadyExists)) => return Ok(false),
-            checked => drop(checked?),
-        }
-        // No policy keeps the bytes from a restore.
+            checked => checked?,
+        };
+        let is_sealed = object.properties.envelope.is_some();
+        let stays_as_saved =
+            is_sealed || object.version.is_marker || self.scope == RestoreScope::Whole;
+        let (new_envelope, cipher) = match stays_as_saved {
+            true => (None, None),
+            false => files.new_envelope(&Encryption::Default, settings).await?.unzip(),
+        };
         let (node, blob, is_inline) =
             (access.as_node(), files.shared.cluster.new_blob()?, object.runs.is_empty());
         let pieces = object.pieces().map(|(id, bytes)| (id.part, bytes.end - bytes.start));
         let (mut contents, mut written) = (Vec::new(), Vec::new());
         for (part, size) in pieces.chain(is_inline.then_some((1, object.size))).collect::<Vec<_>>()
         {
-            let is_sealed = object.properties.envelope.is_some();
             let algorithms =
                 object.checksum.iter().filter(|_| !is_sealed).map(|(it, _)| it.algorithm).collect();
             let body = Body { size: object.stored_size_of(size), algorithms };
             let mut put = files
-                .begin_piece(&node, (name, PieceId { blob, part }), (body, is_inline), None)
+                .begin_piece(
+                    (&node, Action::ROOT.anywhere()),
+                    (name, PieceId { blob, part }),
+                    (body, is_inline),
+                    cipher.clone(),
+                )
                 .await?;
             source.copy_to(&mut put, object.stored_size_of(size)).await?;
             let piece = put.finish().await?;
@@ -324,8 +411,13 @@ impl Target {
             // It keeps the chunks until they are committed.
             written.push(piece);
         }
-        let decide = |state: &State, now| match self.is_wanted(state, key)? {
-            true => state.restore_version(name, object, (blob, &contents), now),
+        let decide = |state: &State, now| match self.has_place(state, (key, name, object), now)? {
+            true => state.restore_version(
+                (name, object),
+                (blob, &contents, new_envelope),
+                self.scope,
+                now,
+            ),
             false => Ok(Decision::Done(false)),
         };
         request.write(decide).await

@@ -75,6 +75,15 @@ impl Files {
         self.shared.cluster.state().is_ok_and(|state| allows(&state, access, right))
     }
 
+    /// Whether the caller has a right. A refusal rests on confirmed policies and roles. Logs nothing.
+    pub async fn allows_now(&self, access: &Access, right: &Right) -> Result<bool, Error> {
+        if self.allows(access, right) {
+            return Ok(true);
+        }
+        access.confirm_rights().await?;
+        Ok(allows(&self.shared.cluster.confirmed_state().await?, access, right))
+    }
+
     /// Refuses a caller who lacks a right.
     pub async fn require(&self, access: &Access, rights: &[Right]) -> Result<(), Error> {
         self.request(access, rights)?.require_rights().await

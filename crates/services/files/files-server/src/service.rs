@@ -78,7 +78,11 @@ impl FilesService {
     ) -> Result<Self, String> {
         let failure = watch::Sender::new(None);
         let (opened, failed) = (options.clone(), failure.clone());
-        let store = tokio::task::spawn_blocking(move || Store::open(&opened, failed)).await;
+        let environment = access_control.as_node(Context::new(GroupId::META)).environment().clone();
+        let shared_reserve_bytes = environment.services_reserve_bytes;
+        let store =
+            tokio::task::spawn_blocking(move || Store::open(&opened, shared_reserve_bytes, failed))
+                .await;
         let shared = Arc::new(Shared {
             options,
             runtime: Handle::current(),
@@ -88,9 +92,7 @@ impl FilesService {
             backlog: repair::Backlog::default(),
             writers: crate::writers::Writers::default(),
             key_locks: crate::key_locks::KeyLocks::default(),
-            memory: Memory::new(
-                &access_control.as_node(Context::new(GroupId::META)).environment().memory,
-            ),
+            memory: Memory::new(&environment.memory),
             tally: usage::LastTally::default(),
             expired: 0.into(),
             is_stopping: watch::Sender::new(false),
@@ -104,6 +106,7 @@ impl FilesService {
         service.spawn("keeps the store's note", repair::keep_note(Arc::clone(&shared)));
         service.spawn("saves the sizes of buckets", usage::keep_saved(Arc::clone(&shared)));
         service.spawn("watches the master key", master_keys::watch(Arc::clone(&shared)));
+        service.spawn("watches policies", crate::principals::watch(Arc::clone(&shared)));
         service.spawn("applies lifecycle rules", expire::expire(Arc::clone(&shared)));
         service.spawn("deletes pieces", collect::collect(shared));
         Ok(service)

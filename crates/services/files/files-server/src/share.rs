@@ -2,6 +2,7 @@
 
 use crate::files::renaming;
 use crate::{Error, Files};
+use std::collections::BTreeMap;
 use synod_access::{Access, Share};
 use synod_auth::Need;
 use synod_files_rules::{Action, FileChange};
@@ -19,8 +20,10 @@ impl Files {
     ) -> Result<Share, (usize, Error)> {
         let client = self.shared.cluster.client(access).map_err(|error| (0, error))?;
         let (mut whole, mut all_needs) = (Part::default(), Vec::new());
+        let mut growths = BTreeMap::new();
         for (at, change) in changes.iter().enumerate() {
-            let (part, needs) = self.part(access, change).await.map_err(|error| (at, error))?;
+            let (part, needs) =
+                self.part(access, change, &mut growths).await.map_err(|error| (at, error))?;
             whole.preconditions.extend(part.preconditions);
             whole.writes.extend(part.writes);
             all_needs.extend(needs);
@@ -30,14 +33,25 @@ impl Files {
         Ok(Share { part: whole, needs: Some(all_needs), ..Share::of(client) })
     }
 
-    /// The part of a change, and what the caller's roles must meet when it is applied.
-    async fn part(&self, access: &Access, change: &FileChange) -> Result<(Part, Vec<Need>), Error> {
+    /// The part of a change, and what the caller's roles must meet when it is applied. `growths` has the bytes that the commit adds to
+    /// each bucket so far.
+    async fn part(
+        &self,
+        access: &Access,
+        change: &FileChange,
+        growths: &mut BTreeMap<String, u64>,
+    ) -> Result<(Part, Vec<Need>), Error> {
         let rights = match change {
             FileChange::Rename { from, to } => renaming(from, to),
             FileChange::Delete(name) => vec![Action::DELETE_OBJECT.on(name)],
         };
         let (request, now) = (self.request(access, &rights)?, self.shared.cluster.now().await?);
-        let (part, entry) = request.check(|state| state.part(change, now)).await?;
+        let (part, mut entry) = request.check(|state| state.part(change, now)).await?;
+        if let Some((bucket, bytes)) = &mut entry.growth {
+            let sum = growths.entry(bucket.clone()).or_default();
+            *sum += *bytes;
+            *bytes = *sum;
+        }
         Ok((part, request.admit(&[entry]).await?.needs))
     }
 

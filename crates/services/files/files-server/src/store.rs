@@ -17,6 +17,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::ops::Bound::Included;
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, mpsc};
 use synod_chunk_store::{
     Blocks, Chunk, ChunkName, ChunkReader, ChunkStore, IndexEntry, ReadError, StoreError, Usage,
@@ -53,6 +54,8 @@ pub(crate) struct Store {
 struct Common {
     directory: PathBuf,
     reserve_bytes: Option<u64>,
+    /// See [`synod_catalog::Reserve::Shared`].
+    shared_reserve_bytes: Arc<AtomicU64>,
     reader: OnceLock<ChunkReader>,
     pacer: Pacer,
     /// The group whose bulk work the chunks are, once this node has one of its own to pace.
@@ -64,11 +67,13 @@ impl Store {
     /// Opens the directory if there is one, which may take seconds. A failure of the disk is sent to `failed`.
     pub(crate) fn open(
         options: &FilesOptions,
+        shared_reserve_bytes: Arc<AtomicU64>,
         failed: watch::Sender<Option<String>>,
     ) -> Result<Self, String> {
         let common = Arc::new(Common {
             directory: options.directory.clone(),
             reserve_bytes: options.reserve_bytes,
+            shared_reserve_bytes,
             reader: OnceLock::new(),
             pacer: options.pacer.clone(),
             group: OnceLock::new(),
@@ -240,6 +245,7 @@ impl Common {
             (None, None) => return Err(io::ErrorKind::NotFound.into()),
         };
         let default = RESERVE_BYTES_MIN.max(space.total_bytes / RESERVE_DIVISOR);
+        let default = default.max(self.shared_reserve_bytes.load(Ordering::Relaxed));
         Ok((space, self.reserve_bytes.unwrap_or(default)))
     }
 

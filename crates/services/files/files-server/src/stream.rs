@@ -65,7 +65,7 @@ impl Files {
         if let Decision::Propose(entry, _) =
             state.create_file(&file, (blob, &empty), None, self.shared.cluster.now().await?)?
         {
-            self.require(access, &entry.rights_to_changes(false)).await?;
+            self.require(access, &entry.rights).await?;
         }
         let name = file.path.name()?;
         let history = state.history(&name).ok();
@@ -91,8 +91,10 @@ impl Files {
             request.check(|state| Ok((state.appendable(&name, now)?, State::clone(state)))).await?;
         let cipher = self.cipher(access, object.properties.envelope.as_ref(), None)?;
         // Older releases could not restore a file with small pieces.
-        let (next, copied) = if object.is_copied_by_append() || cluster.require_version_4().is_err()
-        {
+        let is_old_cluster = cluster.require_version_4().is_err();
+        let is_copied =
+            is_old_cluster || object.is_copied_by_append() || state.has_further_pieces(&object)?;
+        let (next, copied) = if is_copied {
             let open =
                 OpenObject::new(self, (access, rights), name.clone(), object.clone(), &state)?;
             (PieceId { blob: cluster.new_blob()?, part: 1 }, Some(Box::new(open)))
@@ -187,7 +189,8 @@ impl FileStream {
             return Err(Refusal::StreamTooLong.into());
         }
         let (piece, body) = ((&self.name, self.next), (Body::of(size), is_inline));
-        let put = self.files.begin_piece(&self.access, piece, body, self.cipher.clone()).await?;
+        let caller = (&self.access, Action::PUT_OBJECT.on(&self.name));
+        let put = self.files.begin_piece(caller, piece, body, self.cipher.clone()).await?;
         self.next.part += 1;
         Ok(self.current.insert(put))
     }

@@ -4,7 +4,7 @@
 //! directory, and its entry the rights to all names that it changes.
 
 use crate::error::{CONTENDED, STALLED};
-use crate::limits::{REMOVAL_GAP_MAX, SLOW_TIMEOUT, WAIT_TIMEOUT};
+use crate::limits::{PAGE_RESULTS_MAX, REMOVAL_GAP_MAX, SLOW_TIMEOUT, WAIT_TIMEOUT};
 use crate::rights::{allows, audited};
 use crate::shared::blocking;
 use crate::stores::{self, Request};
@@ -13,8 +13,8 @@ use std::sync::Arc;
 use synod_access::Access;
 use synod_consensus::StoreId;
 use synod_files_rules::{
-    Action, Attributes, Children, Decision, IfExists, Item, Now, Path, Receipt, Refusal, Removal,
-    Right, State, Summary, Unlink,
+    Action, Attributes, Children, Decision, IfExists, Item, ListRequest, Name, Now, Path, Receipt,
+    Refusal, Removal, Right, State, Summary, Unlink,
 };
 use tokio::time::{Instant, timeout};
 
@@ -93,6 +93,9 @@ impl Files {
         let rights = [self.widest(access, Action::LIST_BUCKET, path)];
         let state = self.request(access, &rights)?.confirmed_state().await?;
         let item = visible(&state, path, access)?.ok_or(Refusal::NoSuchKey)?;
+        if let Item::Directory(_) = item {
+            self.require(access, &[below(Action::LIST_BUCKET, path)]).await?;
+        }
         Ok((state, item))
     }
 
@@ -197,6 +200,9 @@ impl Files {
     ) -> Result<bool, Error> {
         let (rights, unlink) =
             ([self.widest(access, Action::DELETE_OBJECT, path)], self.unlink(access, path, ""));
+        if is_recursive {
+            self.require_to_delete_all(access, &rights, path).await?;
+        }
         let mut has_begun = false;
         let mut last_step_began = Instant::now();
         loop {
@@ -211,6 +217,40 @@ impl Files {
                 Removal::Absent => {
                     return Ok(has_begun || self.was_unanswered(unlink.receipt).await?);
                 }
+            }
+        }
+    }
+
+    /// Refuses the deletion of a directory before its first step, if a policy protects any object in it.
+    async fn require_to_delete_all(
+        &self,
+        access: &Access,
+        rights: &[Right],
+        path: &Path,
+    ) -> Result<(), Error> {
+        let state = self.request(access, rights)?.confirmed_state().await?;
+        let is_directory = matches!(state.item(path)?, Some(Item::Directory(_)));
+        if !is_directory || allows(&state, access, &below(Action::DELETE_OBJECT, path)) {
+            return Ok(());
+        }
+        let mut request = ListRequest {
+            bucket: path.bucket().to_owned(),
+            prefix: path.prefix(),
+            results_max: PAGE_RESULTS_MAX,
+            ..ListRequest::default()
+        };
+        loop {
+            let state = state.clone();
+            let asked = request.clone();
+            let page = blocking(move || state.list(&asked)).await?;
+            let mut deletions = Vec::new();
+            for listed in &page.results {
+                deletions.push(Action::DELETE_OBJECT.on(&Name::new(path.bucket(), listed.name())?));
+            }
+            self.require(access, &deletions).await?;
+            match deletions.pop() {
+                Some(last) if page.is_truncated => request.after = last.key,
+                _ => return Ok(()),
             }
         }
     }
@@ -274,14 +314,10 @@ impl Files {
             }
             let (decide, now) = (Arc::clone(&decide), self.shared.cluster.now().await?);
             let decided = blocking(move || decide(&state, now)).await;
-            let (mut entry, result) = match decided.map_err(|error| audited(access, error))? {
+            let (entry, result) = match decided.map_err(|error| audited(access, error))? {
                 Decision::Propose(entry, result) => (entry, result),
                 Decision::Done(result) => return Ok(result),
             };
-            // A request that reads, such as a rename, must be able to read what it removes.
-            entry.rights.extend(
-                entry.rights_to_changes(rights.iter().any(|it| it.action == Action::GET_OBJECT)),
-            );
             if self.request(access, rights)?.propose_one(entry).await? {
                 return Ok(result);
             }

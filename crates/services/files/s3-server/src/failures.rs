@@ -72,7 +72,8 @@ fn code_of(refusal: Refusal) -> Code {
         Refusal::InvalidPart(_) => Code::InvalidPart,
         Refusal::PartTooSmall(_) => Code::EntityTooSmall,
         Refusal::ChecksumMismatch => Code::BadDigest,
-        Refusal::SizeMismatch => Code::InvalidRequest,
+        Refusal::SizeMismatch | Refusal::UploadNotEncrypted => Code::InvalidRequest,
+        Refusal::PrincipalIsNoUser => Code::MalformedPolicy,
         // S3 has no directories, renames or streams.
         Refusal::AlreadyExists
         | Refusal::IsDirectory

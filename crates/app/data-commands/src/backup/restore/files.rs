@@ -3,6 +3,7 @@
 use crate::backup::file_name;
 use bytes::Bytes;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use synod_backup::{Backup, BackupError, FileRecord, FilesDamage, Record, Verifier};
 use synod_cli::problem::Problem;
 use synod_files_server::{Document, Name, RestoreItem, Saved, Settings};
@@ -36,12 +37,13 @@ impl Only {
 }
 
 /// Files of a backup whose every byte was checked.
+#[derive(Clone)]
 pub(super) struct Verified {
     backup: Backup,
     only: Option<Only>,
     /// What replaces `only` in the names.
     target: Option<Only>,
-    damage: FilesDamage,
+    damage: Arc<FilesDamage>,
     skips_encrypted: bool,
     /// The ids of the master keys that the restored objects need.
     pub(super) master_keys: Vec<u64>,
@@ -111,7 +113,7 @@ impl Verified {
             backup: backup.clone(),
             only,
             target: None,
-            damage,
+            damage: Arc::new(damage),
             skips_encrypted,
             master_keys,
         })
@@ -149,16 +151,16 @@ impl Verified {
         };
         let mut saved = Saved::decode(&record.key, record.metadata.clone())?;
         match &mut saved {
-            // A copy is private, and expires nothing.
+            // A copy is private, and neither expires nor locks anything.
             Saved::Bucket(bucket, documents) if from.bucket != to.bucket => {
-                let Settings { versioning, has_lock, encrypts, .. } = bucket.settings;
-                (bucket.name, bucket.settings) = (
-                    to.bucket.clone(),
-                    Settings { versioning, has_lock, encrypts, ..Settings::default() },
-                );
+                let Settings { versioning, encrypts, .. } = bucket.settings;
+                (bucket.name, bucket.settings) =
+                    (to.bucket.clone(), Settings { versioning, encrypts, ..Settings::default() });
                 documents.retain(|kind, _| *kind == Document::Tags);
             }
-            Saved::Object(name, _) => {
+            Saved::Object(name, object) => {
+                // A member of an older release would keep the locks and the ACL.
+                object.properties = std::mem::take(&mut object.properties).of_copy();
                 let invalid = |refusal| {
                     BackupError::Source(format!(
                         "--as gives {} no valid name: {refusal}",
@@ -174,6 +176,22 @@ impl Verified {
             Saved::Bucket(..) | Saved::Definition(_) => {}
         }
         Ok((saved.key(), saved.value()))
+    }
+
+    /// The selected records, as the cluster gets them.
+    pub(super) fn records(&self) -> Receiver<Record> {
+        let (records, received) = mpsc::channel(QUEUED_ITEMS_MAX);
+        let files = self.clone();
+        tokio::task::spawn_blocking(move || {
+            // The restore itself reports what cannot be read.
+            let all = files.backup.file_records().flatten();
+            let selected = all.filter(|record| is_selected(files.only.as_ref(), &record.key));
+            let restored = selected.filter(|record| files.why_left_out(record).is_none());
+            restored
+                .flat_map(|record| files.at_target(&record))
+                .try_for_each(|record| records.blocking_send(record))
+        });
+        received
     }
 
     /// The exit code of a restore that has ended: 4 if it has left out objects that are encrypted, damaged in the backup, or
@@ -193,8 +211,8 @@ impl Verified {
     }
 
     /// Stops early if the restore takes no more, which then says why.
-    fn send(mut self, position: &Bytes, items: &Sender<RestoreItem>) -> Result<(), BackupError> {
-        let known: Vec<String> = self.damage.errors.drain(..).map(|it| it.to_string()).collect();
+    fn send(self, position: &Bytes, items: &Sender<RestoreItem>) -> Result<(), BackupError> {
+        let known: Vec<String> = self.damage.errors.iter().map(ToString::to_string).collect();
         let mut bytes = self.backup.file_bytes();
         for record in self.backup.file_records() {
             let record = match record {
@@ -221,15 +239,21 @@ impl Verified {
 
     /// Names a selected object that cannot be restored.
     fn is_restored(&self, record: &FileRecord) -> bool {
-        let why = match record {
-            _ if !is_selected(self.only.as_ref(), &record.key) => return false,
-            _ if record.is_lost() => "it was lost before the backup",
-            _ if self.damage.affects(record) => "it is damaged in the backup",
-            _ if self.skips_encrypted && master_key_of(record).is_some() => "it is encrypted",
-            _ => return true,
-        };
+        if !is_selected(self.only.as_ref(), &record.key) {
+            return false;
+        }
+        let Some(why) = self.why_left_out(record) else { return true };
         eprintln!("WARNING: {} is not restored: {why}", file_name(&record.key));
         false
+    }
+
+    fn why_left_out(&self, record: &FileRecord) -> Option<&'static str> {
+        match record {
+            _ if record.is_lost() => Some("it was lost before the backup"),
+            _ if self.damage.affects(record) => Some("it is damaged in the backup"),
+            _ if self.skips_encrypted && master_key_of(record).is_some() => Some("it is encrypted"),
+            _ => None,
+        }
     }
 }
 

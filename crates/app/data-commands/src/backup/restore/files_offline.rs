@@ -7,7 +7,9 @@ use synod_access::{Access, AccessControl, Audit, Context, LoginOptions};
 use synod_catalog::Service;
 use synod_cli::problem::Problem;
 use synod_consensus::GroupId;
-use synod_files_server::{DIRECTORY, Files, FilesOptions, FilesService, MasterKeys, Restored};
+use synod_files_server::{
+    DIRECTORY, Files, FilesOptions, FilesService, MasterKeys, RestoreKind, Restored,
+};
 use synod_node::{FirstMember, NodeHandle};
 
 /// The space that the restore leaves free, in bytes. Only its own entries need room in the log.
@@ -75,7 +77,7 @@ async fn write(
 ) -> Result<Restored, String> {
     let deadline = Instant::now() + READY_TIMEOUT;
     let restore = loop {
-        match files.begin_restore(access, Some(backup), &verified.master_keys).await {
+        match files.begin_restore(access, RestoreKind::Whole(backup), &verified.master_keys).await {
             Err(synod_files_server::Error::Unavailable(_)) if Instant::now() < deadline => {
                 tokio::time::sleep(READY_INTERVAL).await
             }

@@ -2,11 +2,14 @@
 
 use super::Restore;
 use super::files::{Only, Verified};
+use super::files_survey::{Finding, survey};
 use crate::backup::create::cluster_id;
 use crate::backup::upload::until_silent;
 use serde_json::json;
 use synod_api::synod::backup::v1::file_backup_client::FileBackupClient;
+use synod_api::synod::backup::v1::file_restore_client::FileRestoreClient;
 use synod_api::synod::backup::v1::restore_files_request::Kind as Sent;
+use synod_api::synod::backup::v1::survey_files_request::Scope;
 use synod_api::synod::backup::v1::{
     FileRecord, RestoreFilesRequest, RestoreFilesResponse, RestoreFilesStart,
 };
@@ -45,8 +48,19 @@ impl Restore {
         let verified = verified.renamed(target)?;
         let (mut exit_code, id) =
             (verified.exit_code(), self.only.is_none().then(|| backup.fingerprint()));
+        let mut makes_copies = self.new_name.is_some();
+        if self.only.is_some() {
+            let scope = if makes_copies { Scope::Copies } else { Scope::Part };
+            makes_copies &= survey(&cluster, &verified, scope).await? != Finding::OldMember;
+        }
         let RestoreFilesResponse { objects, bytes, skipped, .. } =
-            send(&cluster, id, verified).await?;
+            send(&cluster, id, verified.clone(), makes_copies).await?;
+        if self.only.is_none() {
+            let finding = survey(&cluster, &verified, Scope::Whole).await;
+            if finding.map_err(|problem| incomplete(problem.reason()))? == Finding::Differences {
+                exit_code = Some(4);
+            }
+        }
         if id.is_some() && backup.manifest().is_restore_pending {
             eprintln!(
                 "WARNING: the restore stays pending, because {} was made during another one. Restore the files \
@@ -128,16 +142,18 @@ async fn send(
     cluster: &Cluster,
     backup: Option<u64>,
     verified: Verified,
+    makes_copies: bool,
 ) -> Result<RestoreFilesResponse, Problem> {
     let start = &RestoreFilesStart { backup, master_keys: verified.master_keys.clone() };
     let call = |channel: UserChannel| async move {
         let (requests, stream) = mpsc::channel(QUEUED_REQUESTS_MAX);
         let _ = requests.try_send(request(Sent::Start(start.clone())));
-        let mut client = FileBackupClient::new(channel.clone());
-        Ok(client
-            .restore_files(ReceiverStream::new(stream))
-            .await?
-            .map(|it| (channel, requests, it)))
+        let stream = ReceiverStream::new(stream);
+        let responses = match makes_copies {
+            true => FileRestoreClient::new(channel.clone()).restore_copies(stream).await?,
+            false => FileBackupClient::new(channel.clone()).restore_files(stream).await?,
+        };
+        Ok(responses.map(|responses| (channel, requests, responses)))
     };
     // The first request can be repeated like a read.
     let (channel, requests, mut responses) = cluster.call(Kind::Read, call).await?;

@@ -109,8 +109,15 @@ async fn files_that_follow_the_keys_undo_nothing_that_clients_have_done() {
             .of(&record)
             .for_each(|it| items.try_send(RestoreItem::Data(it.unwrap())).unwrap());
     }
-    let begun =
-        new.files.begin_restore(&new.access, Some(backup.fingerprint()), &[]).await.unwrap();
+    let begun = new
+        .files
+        .begin_restore(
+            &new.access,
+            synod_files_server::RestoreKind::Whole(backup.fingerprint()),
+            &[],
+        )
+        .await
+        .unwrap();
     let running = tokio::spawn(begun.run(received));
     let restored = async {
         while new.texts().await.len() < 4 {

@@ -133,7 +133,7 @@ fn operations() -> impl Strategy<Value = Vec<TxnOperation>> {
         2 => range_in_txn().prop_map(TxnOperation::Range),
         3 => put().prop_map(TxnOperation::Put),
         1 => delete().prop_map(TxnOperation::Delete),
-        1 => (prefix(), prefix()).prop_map(|(from, to)| TxnOperation::Move(synod_mvcc::Move { from, to })),
+        1 => (prefix(), prefix(), "(s[12])?").prop_map(|(from, to, stamp)| TxnOperation::Move(synod_mvcc::Move { from, to, stamp: stamp.into() })),
     ];
     let operation = leaf.prop_recursive(2, 8, 3, |inner| {
         let branch = || vec(inner.clone(), 0..3);

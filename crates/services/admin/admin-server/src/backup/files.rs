@@ -1,18 +1,22 @@
-//! Synod's own FileBackup service: sends the files for a backup, and takes those of one.
+//! Synod's own FileBackup and FileRestore services: send the files for a backup, and take those of one.
 //!
 //! A client that neither reads nor answers loses its export, which keeps deleted objects from being freed.
 
 use super::permit;
-use crate::files::errors::status_of;
+use crate::files::errors::{invalid, status_of};
 use futures::stream::{BoxStream, once};
 use futures::{Stream, StreamExt, TryStreamExt};
 use std::future::ready;
 use std::time::Duration;
 use synod_api::synod::backup::v1::export_files_response::Kind as Sent;
 use synod_api::synod::backup::v1::restore_files_request::Kind as Received;
+use synod_api::synod::backup::v1::survey_files_request::Scope;
 use synod_api::synod::backup::v1::{self as pb, ExportFilesResponse, RestoreFilesResponse};
 use synod_etcd_server::extension::ServiceBase;
-use synod_files_server::{Error, Export, Files, Name, Object, Restore, RestoreItem, Saved};
+use synod_files_server::{
+    Error, Export, Files, Name, Object, Restore, RestoreItem, RestoreKind, RestoreScope, Saved,
+    Survey,
+};
 use synod_frontend::grpc::{panicked, status};
 use tokio::sync::mpsc::{self, Sender};
 use tokio::time::timeout;
@@ -60,6 +64,52 @@ impl pb::file_backup_server::FileBackup for FileBackup {
         &self,
         request: Request<Streaming<pb::RestoreFilesRequest>>,
     ) -> Result<Response<Self::RestoreFilesStream>, Status> {
+        self.restore(request, RestoreKind::Part).await
+    }
+}
+
+#[tonic::async_trait]
+impl pb::file_restore_server::FileRestore for FileBackup {
+    type RestoreCopiesStream = Responses<RestoreFilesResponse>;
+
+    async fn survey_files(
+        &self,
+        request: Request<pb::SurveyFilesRequest>,
+    ) -> Result<Response<pb::SurveyFilesResponse>, Status> {
+        let (call, request) = self.0.admit(request)?;
+        call.require_root().await?;
+        let files = self.1.as_ref().ok_or_else(no_files)?;
+        let scope = match request.scope() {
+            Scope::Whole => RestoreScope::Whole,
+            Scope::Part => RestoreScope::Part,
+            Scope::Copies => RestoreScope::Copies,
+        };
+        let records =
+            request.records.into_iter().map(|record| Saved::decode(&record.key, record.value));
+        let records = records.collect::<Result<_, _>>();
+        let records = records.map_err(|error| {
+            invalid(&format!("this release cannot read a record of the backup: {error}"))
+        })?;
+        let survey = files.survey_restore(&call.access, records, scope, request.added_bytes).await;
+        let Survey { differences, left_out, added_bytes, .. } = survey.map_err(status_of)?;
+        Ok(Response::new(pb::SurveyFilesResponse { differences, left_out, added_bytes }))
+    }
+
+    async fn restore_copies(
+        &self,
+        request: Request<Streaming<pb::RestoreFilesRequest>>,
+    ) -> Result<Response<Self::RestoreCopiesStream>, Status> {
+        self.restore(request, RestoreKind::Copies).await
+    }
+}
+
+impl FileBackup {
+    /// The restore is of this kind, unless its first request names a whole backup.
+    async fn restore(
+        &self,
+        request: Request<Streaming<pb::RestoreFilesRequest>>,
+        kind: RestoreKind,
+    ) -> Result<Response<Responses<RestoreFilesResponse>>, Status> {
         let (call, mut requests) = self.0.admit(request)?;
         call.require_root().await?;
         let files = self.1.as_ref().ok_or_else(no_files)?;
@@ -67,7 +117,11 @@ impl pb::file_backup_server::FileBackup for FileBackup {
         let first = next(&mut requests, time_limit).await?.and_then(|it| it.kind);
         let Some(Received::Start(start)) = first else { return Err(unexpected()) };
         let restore = files
-            .begin_restore(&call.access, start.backup, &start.master_keys)
+            .begin_restore(
+                &call.access,
+                start.backup.map_or(kind, RestoreKind::Whole),
+                &start.master_keys,
+            )
             .await
             .map_err(status_of)?;
         Ok(responses(|client| async move {

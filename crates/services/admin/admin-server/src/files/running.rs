@@ -5,6 +5,7 @@ use crate::monitoring::ServiceReport;
 use crate::service::{Examination, RunningService, limited};
 use futures::future::BoxFuture;
 use synod_api::synod::backup::v1::file_backup_server::FileBackupServer;
+use synod_api::synod::backup::v1::file_restore_server::FileRestoreServer;
 use synod_api::synod::files::v1::files_server::FilesServer;
 use synod_api::synod::monitoring::v1::Finding;
 use synod_etcd_server::extension::ServiceBase;
@@ -17,6 +18,7 @@ use tonic::service::Routes;
 pub(crate) fn add_calls(routes: Routes, base: &ServiceBase, files: Option<Files>) -> Routes {
     routes
         .add_service(limited!(base, FileBackupServer, FileBackup(base.clone(), files.clone())))
+        .add_service(limited!(base, FileRestoreServer, FileBackup(base.clone(), files.clone())))
         .add_service(limited!(base, FilesServer, super::Files { base: base.clone(), files }))
 }
 

@@ -82,12 +82,8 @@ impl Client {
         loop {
             shares.truncate(plan.parts.len());
             if !plan.files.is_empty() {
-                let share = service
-                    .files
-                    .as_ref()
-                    .ok_or_else(not_here)?
-                    .share(&self.call.access, &plan.files)
-                    .await;
+                let files = service.files.as_ref().ok_or_else(not_here)?;
+                let share = files.share(&self.call.access, &plan.files).await;
                 shares.push(share.map_err(|(at, error)| of_file(&plan.files[at], error))?);
             }
             let of_streams = shares.len();

@@ -11,11 +11,11 @@
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use synod_access::{Access, draw};
-use synod_auth::{FileNeed, Need};
+use synod_files_rules::staging::{RUN_PREFIX, STAGING_INFIX, run_directory};
 use synod_files_server::limits::{PAGE_RESULTS_MAX, RENAMED_OBJECTS_MAX};
 use synod_files_server::{
-    Attributes, Conditions, Deletion, Files, Item, ListRequest, Name, Object, Path, PutOptions,
-    Refusal,
+    Action, Attributes, Conditions, Deletion, Files, Item, ListRequest, Name, Object, Path,
+    PutOptions, Refusal,
 };
 
 use super::Storage;
@@ -25,12 +25,6 @@ use crate::limits::{RENAMES_AT_ONCE_MAX, SUMMARY_BYTES_MAX};
 
 /// The number of files in an output: those that one rename moves, without `_SUCCESS`.
 pub const PARTS_MAX: usize = RENAMED_OBJECTS_MAX as usize - 1;
-
-/// Separates an output's name from the id of its job, in the name of the staging directory.
-const STAGING_INFIX: &str = ".synod-job-";
-
-/// What the name of a run's directory begins with.
-const RUN_PREFIX: &str = "run-";
 
 /// The file that has the summary of a directory.
 const SUCCESS: &str = "_SUCCESS";
@@ -235,16 +229,13 @@ impl Target {
 
     async fn begin(self) -> Result<Begun, Error> {
         let staging = staging_of(&self.path, &self.job)?;
-        self.files.ready()?;
-        let key = if self.kind == OutputKind::File {
-            self.path.key().to_owned()
-        } else {
-            self.path.prefix()
+        let right = match self.kind {
+            OutputKind::File => Action::PUT_OBJECT.on(&self.path.name().map_err(refused)?),
+            OutputKind::Directory => {
+                Action::PUT_OBJECT.below(self.path.bucket(), &self.path.prefix())
+            }
         };
-        let need = Need::Files(FileNeed::Write { bucket: self.path.bucket().to_owned(), key });
-        let advice =
-            "the user has no right to write this; `synod role get ROLE` shows the rights of a role";
-        self.storage.require(need, &self.url, advice).await?;
+        self.storage.require_right(right, &self.url, "write").await?;
         if let Some(summary) = self.existing().await? {
             let summary = summary.ok_or_else(exists)?;
             self.remove_staging().await;
@@ -333,10 +324,7 @@ impl Target {
 
 /// The directory of the run that a path is staged in.
 pub(super) fn run_directory_of(path: &Path) -> Option<Path> {
-    let is_staging = |it: Path| it.last().starts_with('_') && it.last().contains(STAGING_INFIX);
-    let is_run =
-        |it: &Path| it.last().starts_with(RUN_PREFIX) && it.parent().is_some_and(is_staging);
-    std::iter::successors(path.parent(), Path::parent).find(is_run)
+    Path::new(path.bucket(), run_directory(path.key())?).ok()
 }
 
 fn output_path(url: &str) -> Result<Path, Error> {

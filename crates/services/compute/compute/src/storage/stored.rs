@@ -3,10 +3,9 @@
 use std::ops::Range;
 
 use futures::{StreamExt, TryFutureExt, TryStreamExt, stream};
-use synod_auth::{FileNeed, Need};
-use synod_files_rules::{Action, Right};
+use synod_files_rules::Action;
 use synod_files_server::limits::PAGE_RESULTS_MAX;
-use synod_files_server::{Blob, Download, ListRequest, Listed, Name, Object, Path, Refusal};
+use synod_files_server::{Download, ListRequest, Listed, Name, Object, Path, ReadGrant, Refusal};
 
 use super::input::{self, InputFile};
 use super::logs::{self, Listing, Log};
@@ -40,13 +39,26 @@ pub(super) fn refused(refusal: Refusal) -> Error {
     Error::invalid(refusal.to_string())
 }
 
-fn reading(bucket: &str, key: &str) -> Need {
-    Need::Files(FileNeed::Read { bucket: bucket.to_owned(), key: key.to_owned() })
-}
-
-fn input_file(bucket: &str, key: &str, object: &Object) -> InputFile {
-    let Object { size, blob, modified_ms, .. } = *object;
-    InputFile { url: url_of(bucket, key), size, version: blob.to_string(), modified_ms }
+/// Refuses a caller who may not download one of the objects. A policy can deny one whose directory the caller may list.
+async fn input_files(
+    storage: &Storage,
+    objects: &[(Name, Object)],
+) -> Result<Vec<InputFile>, Error> {
+    let files = storage.files()?;
+    let grants = storage.grants()?.to_read(objects).await.map_err(|error| {
+        let mut names = objects.iter().map(|(name, _)| name);
+        match names.find(|name| !files.allows(&storage.access, &Action::GET_OBJECT.on(name))) {
+            Some(name) => Error::from(error).about(url_of(name.bucket(), name.key())),
+            None => Error::from(error),
+        }
+    })?;
+    let input_file = |((name, object), grant): (&(Name, Object), ReadGrant)| InputFile {
+        url: url_of(name.bucket(), name.key()),
+        size: object.size,
+        version: grant.token(),
+        modified_ms: object.modified_ms,
+    };
+    Ok(objects.iter().zip(grants).map(input_file).collect())
 }
 
 pub(super) async fn resolve(storage: &Storage, url: &str) -> Result<Listing, Error> {
@@ -103,24 +115,34 @@ pub(super) async fn logs_above(
 
 /// The file with exactly this name, if the caller may read it. A right to `a/` does not cover a file `a`.
 async fn find_file(storage: &Storage, path: &Path) -> Result<Option<InputFile>, Error> {
-    let need = reading(path.bucket(), path.key());
     if path.key().is_empty() || path.key().ends_with('/') {
         return Ok(None);
     }
-    if !storage.access.allows(&need) {
-        storage.access.confirm_rights().await?;
-        if !storage.access.allows(&need) {
+    let files = storage.files()?;
+    let name = path.name().map_err(refused)?;
+    let right = Action::GET_OBJECT.on(&name);
+    if !files.allows_now(&storage.access, &right).await? {
+        // A caller who may list the name gets the reason for a refusal, unless the name is that of a directory.
+        let request = ListRequest {
+            bucket: path.bucket().to_owned(),
+            prefix: path.key().to_owned(),
+            results_max: 1,
+            ..ListRequest::default()
+        };
+        if !files.allows(&storage.access, &Action::LIST_BUCKET.below(path.bucket(), path.key())) {
+            return Ok(None);
+        }
+        let page = files.list(&storage.access, request).await?;
+        if page.results.iter().all(|listed| listed.name() != path.key()) {
             return Ok(None);
         }
     }
-    match storage.files()?.open(&storage.access, path.name().map_err(refused)?).await {
-        Ok(open) => {
-            storage.access.depend_on(need);
-            Ok(Some(input_file(path.bucket(), path.key(), open.object())))
-        }
-        Err(synod_files_server::Error::Refused(Refusal::NoSuchKey)) => Ok(None),
-        Err(error) => Err(error.into()),
-    }
+    let object = match files.open(&storage.access, name.clone()).await {
+        Err(synod_files_server::Error::Refused(Refusal::NoSuchKey)) => return Ok(None),
+        open => open?.object().clone(),
+    };
+    storage.require_right(right, &url_of(path.bucket(), path.key()), "read").await?;
+    Ok(input_files(storage, &[(name, object)]).await?.pop())
 }
 
 async fn select(
@@ -129,69 +151,32 @@ async fn select(
     bucket: &str,
     selection: &Selection,
 ) -> Result<Listing, Error> {
-    storage.files()?.ready()?;
-    let advice =
-        "the user has no right to read this; `synod role get ROLE` shows the rights of a role";
-    storage.require(reading(bucket, &selection.prefix), url, advice).await?;
+    storage
+        .require_right(Action::LIST_BUCKET.below(bucket, &selection.prefix), url, "read")
+        .await?;
     let mut listing = Listing::default();
-    let take = |key: &str, object: &Object| {
-        listing.logs.extend(Log::with_file(&url_of(bucket, key)));
-        if selection.contains(key) {
-            input::push(&mut listing.files, input_file(bucket, key, object))
-        } else {
-            Ok(())
-        }
-    };
-    let request = ListRequest {
+    let mut request = ListRequest {
         bucket: bucket.to_owned(),
         prefix: selection.prefix.clone(),
-        delimiter: String::new(),
-        after: String::new(),
         results_max: PAGE_RESULTS_MAX,
+        ..ListRequest::default()
     };
-    list(storage, request, take).await?;
-    require_readable(storage, &listing.files).await?;
-    Ok(listing)
-}
-
-/// Refuses a caller who may not download one of the files. A policy can deny a file whose directory the caller may list, and tasks
-/// read as their node.
-async fn require_readable(storage: &Storage, files: &[InputFile]) -> Result<(), Error> {
-    let right_to_read = |file: &InputFile| -> Result<Right, Error> {
-        let name = path_of(&file.url)?.name().map_err(refused)?;
-        Ok(Action::GET_OBJECT.on(&name))
-    };
-    let service = storage.files()?;
-    for page in files.chunks(PAGE_RESULTS_MAX) {
-        let rights = page.iter().map(right_to_read).collect::<Result<Vec<_>, _>>()?;
-        let denied = match service.require(&storage.access, &rights).await {
-            Ok(()) => continue,
-            Err(error) => Error::from(error),
-        };
-        let position = rights.iter().position(|right| !service.allows(&storage.access, right));
-        return Err(match position {
-            Some(position) => denied.about(&page[position].url),
-            None => denied,
-        });
-    }
-    Ok(())
-}
-
-async fn list(
-    storage: &Storage,
-    mut request: ListRequest,
-    mut take: impl FnMut(&str, &Object) -> Result<(), Error>,
-) -> Result<(), Error> {
     loop {
         let page = storage.files()?.list(&storage.access, request.clone()).await?;
-        for listed in &page.results {
-            if let Listed::Key(key, object) = listed {
-                take(key, object)?;
+        let mut selected = Vec::new();
+        for listed in page.results {
+            listed.name().clone_into(&mut request.after);
+            let Listed::Key(key, object) = listed else { continue };
+            listing.logs.extend(Log::with_file(&url_of(bucket, &key)));
+            if selection.contains(&key) {
+                selected.push((Name::new(bucket, key).map_err(refused)?, object));
             }
         }
-        match page.results.last() {
-            Some(last) if page.is_truncated => last.name().clone_into(&mut request.after),
-            _ => return Ok(()),
+        for file in input_files(storage, &selected).await? {
+            input::push(&mut listing.files, file)?;
+        }
+        if !page.is_truncated {
+            return Ok(listing);
         }
     }
 }
@@ -199,8 +184,9 @@ async fn list(
 pub(super) fn read(storage: Storage, file: InputFile, range: Range<u64>) -> ByteStream {
     let begun = async move {
         let name: Name = path_of(&file.url)?.name().map_err(refused)?;
-        let blob = Blob::parse(&file.version).ok_or_else(input::changed)?;
-        let open = storage.files()?.open_blob(&storage.access, name, blob).await?;
+        let grant =
+            ReadGrant::received(name, file.size, &file.version).ok_or_else(input::changed)?;
+        let open = storage.files()?.open_granted(grant).await?;
         let download = open.ok_or_else(input::changed)?.read(range).await.map_err(of_read)?;
         Ok::<_, Error>(stream::try_unfold(download, |mut download: Download| async move {
             Ok(download.next().await.map_err(of_read)?.map(|bytes| (bytes, download)))

@@ -158,6 +158,8 @@ const ROUTES: &[Route] = &[
     ("synod.backup.v1.Backup/RestoreKeySpace", &[], Root),
     ("synod.backup.v1.FileBackup/ExportFiles", &[], Root),
     ("synod.backup.v1.FileBackup/RestoreFiles", &[], Root),
+    ("synod.backup.v1.FileRestore/SurveyFiles", &[], Root),
+    ("synod.backup.v1.FileRestore/RestoreCopies", &[], Root),
     ("synod.backup.v1.ScheduledBackups/Run", &[], Root),
     ("synod.backup.v1.ScheduledBackups/Set", &[], Root),
     ("synod.backup.v1.ScheduledBackups/Show", &[], RootReads),

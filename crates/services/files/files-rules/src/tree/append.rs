@@ -1,12 +1,14 @@
-//! Decides on appends. An append extends the current version of a file, also in a bucket with versions.
+//! Decides on appends. In a bucket with versions, an append adds one, which shares the bytes of the one before.
 //!
 //! # Invariants
 //! The bytes that a blob has never change. An append adds pieces to it, or gives the file another blob.
 
 use crate::limits::{APPEND_COPY_BYTES_MAX, APPEND_RUNS_MAX, APPEND_TIDY_BYTES_MAX};
 use crate::multipart::{extend_runs, joined_crc64};
+use crate::versions::Size;
 use crate::{
-    Blob, Content, Decision, Error, Etag, Name, Now, Object, PieceId, Refusal, State, md5,
+    Action, Blob, Content, Decision, Entry, Error, Etag, Name, Now, Object, PieceId, Properties,
+    Refusal, State, keys, md5,
 };
 
 impl Object {
@@ -39,6 +41,15 @@ impl State {
         Ok(object)
     }
 
+    /// Whether an object's blob has pieces behind its own, such as those of another version. An append must then copy it.
+    ///
+    /// # Errors
+    /// The state cannot be read.
+    pub fn has_further_pieces(&self, object: &Object) -> Result<bool, Error> {
+        let mut further = self.parts(object.blob, object.last_part().saturating_add(1));
+        Ok(further.next().transpose()?.is_some())
+    }
+
     /// Extends a file that was `begun` when the append began. With its own blob, `contents` follow its pieces. With another one,
     /// they are the whole file.
     ///
@@ -55,19 +66,41 @@ impl State {
         if (old.blob, old.size) != (begun.blob, begun.size) {
             return Err(Refusal::ChangedDuringAppend.into());
         }
-        let first = if blob == old.blob { old.last_part() + 1 } else { 1 };
-        let new = match blob == old.blob {
+        let is_same_blob = blob == old.blob;
+        if is_same_blob && self.has_further_pieces(&old)? {
+            return Err(Refusal::ChangedDuringAppend.into());
+        }
+        let first = if is_same_blob { old.last_part() + 1 } else { 1 };
+        let bytes = match is_same_blob {
             true => extended(old.clone(), first, contents),
             false => Object::of_contents(blob, contents, now)?,
         };
-        let (headers, properties) = (old.headers.clone(), old.properties.clone());
-        let new =
-            Object { modified_ms: now.time_ms, headers, properties, version: old.version, ..new };
-        let (mut entry, new) = history.updating(new, now);
-        if blob != old.blob {
-            entry = history.releasing(entry, &old, false, now)?;
+        let mut new = Object {
+            modified_ms: now.time_ms,
+            arrived_ms: None,
+            headers: old.headers.clone(),
+            properties: old.properties.clone(),
+            version: old.version,
+            ..bytes
+        };
+        let mut entry;
+        if history.keeps_head() && now.has_version_5 {
+            let is_public = new.properties.is_public && !history.settings().blocked().refuses_acls;
+            new.properties = Properties { is_public, ..new.properties.of_copy() };
+            (entry, new) = history.writing(Entry::blank(self), new, Size::Added, now)?;
+            if is_same_blob {
+                entry = entry.sharing(name, &old, now);
+            }
+        } else {
+            (entry, new) = history.updating(new, [Action::PUT_OBJECT.on(name)], now);
+            entry = entry.needing_if(history.keeps_head(), Action::DELETE_VERSION_AS_WRITER, name);
+            entry = entry.growing(name.bucket(), new.size.saturating_sub(old.size));
+            if !is_same_blob {
+                entry = history.releasing(entry, &old, false, now)?;
+            }
         }
-        let entry = entry.growing(name.bucket(), new.size.saturating_sub(old.size));
+        // Another owner of the blob may be extending it too.
+        let entry = entry.if_unchanged(keys::piece(PieceId { blob, part: first }));
         Ok(Decision::Propose(
             self.storing(entry, (first..).map(|part| PieceId { blob, part }).zip(contents))?,
             new,

@@ -1,7 +1,10 @@
 //! The owner, group and mode of files and directories. They are stored among the headers, and grant no rights.
 
 use crate::entry::has_keys;
-use crate::{Decision, Entry, Error, Headers, Now, Object, Path, Refusal, State, check_headers};
+use crate::versions::Size;
+use crate::{
+    Action, Decision, Entry, Error, Headers, Now, Object, Path, Refusal, State, check_headers,
+};
 
 const OWNER: &str = "synod-owner";
 const GROUP: &str = "synod-group";
@@ -37,7 +40,11 @@ impl Attributes {
     }
 
     /// The object with those attributes replaced that are set here.
-    pub(super) fn applied_to(&self, object: Object) -> Result<Object, Refusal> {
+    pub(super) fn applied_to(&self, mut object: Object, now: Now) -> Result<Object, Refusal> {
+        if self.modified_ms.is_some() && now.has_version_5 {
+            // A time that a client chooses must not change when the object expires.
+            object.arrived_ms = Some(object.arrival_ms());
+        }
         let mut headers: Headers = object.headers;
         let permission = self.permission.map(|it| format!("{it:o}"));
         for (name, value) in [(OWNER, &self.owner), (GROUP, &self.group), (PERMISSION, &permission)]
@@ -72,16 +79,12 @@ impl State {
             Ok::<_, Error>(match history.current() {
                 Some(old) => {
                     old.properties.check_unlocked(false, now)?;
-                    history.updating(attributes.applied_to(old.clone())?, now).0
+                    let changed = attributes.applied_to(old.clone(), now)?;
+                    history.updating(changed, [Action::PUT_OBJECT.on(&name)], now).0
                 }
                 None => {
-                    history
-                        .writing(
-                            Entry::blank(self),
-                            attributes.applied_to(Object::empty(now))?,
-                            now,
-                        )?
-                        .0
+                    let marker = attributes.applied_to(Object::empty(now), now)?;
+                    history.writing(Entry::blank(self), marker, Size::Added, now)?.0
                 }
             })
         };

@@ -1,9 +1,10 @@
 //! Decides on new files and directories. Both imply their parents, the bucket included.
 
 use crate::entry::{has_keys, is_empty};
+use crate::versions::Size;
 use crate::{
-    Attributes, Blob, Content, Decision, Entry, Envelope, Error, Item, Now, Object, Path, PieceId,
-    Refusal, Settings, State, keys,
+    Action, Attributes, Blob, Content, Decision, Entry, Envelope, Error, Item, Now, Object, Path,
+    PieceId, Refusal, Settings, State, keys,
 };
 use synod_mvcc::KeyRange;
 
@@ -38,8 +39,12 @@ impl State {
             None => {}
         }
         let history = self.history_in_any_bucket(&path.marker_name()?)?;
-        let (entry, _) =
-            history.writing(Entry::blank(self), attributes.applied_to(Object::empty(now))?, now)?;
+        let (entry, _) = history.writing(
+            Entry::blank(self),
+            attributes.applied_to(Object::empty(now), now)?,
+            Size::Added,
+            now,
+        )?;
         let entry = entry.only_if(is_empty(KeyRange::single(path.file_key()))).fenced(now);
         Ok(Decision::Propose(self.with_parents(entry, path, now)?, ()))
     }
@@ -78,10 +83,10 @@ impl State {
             None => Entry::blank(self).only_if(is_empty(path.tree())),
         };
         let history = self.history_in_any_bucket(&path.name()?)?;
-        let mut object = attributes.applied_to(Object::of_contents(blob, contents, now)?)?;
+        let mut object = attributes.applied_to(Object::of_contents(blob, contents, now)?, now)?;
         object.properties.envelope = envelope;
         history.settings().check_encrypted(&object).map_err(|_| Refusal::EncryptionBegan)?;
-        let (entry, object) = history.writing(history.adding(entry, object.size), object, now)?;
+        let (entry, object) = history.writing(entry, object, Size::Added, now)?;
         let mut entry = self.with_parents(entry.fenced(now), path, now)?;
         if let Some(parent) = within {
             self.directory(parent)?.ok_or(Refusal::NoSuchParent)?;
@@ -110,6 +115,7 @@ impl State {
         Ok(match self.find_bucket(path.bucket())? {
             Some(bucket) => entry.within(&bucket),
             None => entry
+                .needing([Action::CREATE_BUCKET.in_bucket(path.bucket())])
                 .if_unchanged(key.clone())
                 .put(key, self.new_bucket(path.bucket(), Settings::default(), now)?),
         })

@@ -3,6 +3,7 @@
 use crate::entry::is_empty;
 use crate::limits::{ENTRY_KEYS_MAX, PAGE_BYTES_MAX};
 use crate::state::name_of;
+use crate::versions::Size;
 use crate::{
     Decision, Entry, Error, Item, Name, Now, Object, Path, Receipt, Refusal, Settings, State, keys,
 };
@@ -126,7 +127,7 @@ impl State {
     pub(super) fn marking(&self, entry: Entry, path: &Path, now: Now) -> Result<Entry, Error> {
         Ok(self
             .history_in_any_bucket(&path.marker_name()?)?
-            .writing(entry, Object::empty(now), now)?
+            .writing(entry, Object::empty(now), Size::Added, now)?
             .0)
     }
 

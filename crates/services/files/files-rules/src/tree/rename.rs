@@ -1,11 +1,12 @@
 //! Decides on renames of files and directories. Without versions, the entry of a directory has the same size whatever it moves.
 
+use crate::codec::Arrival;
 use crate::entry::{has_keys, is_empty};
 use crate::limits::{ENTRY_BYTES_MAX, KEY_BYTES_MAX, RENAMED_OBJECTS_MAX, RENAMED_VERSIONS_MAX};
 use crate::state::{decoded, name_of};
 use crate::{
-    Decision, Document, Entry, Error, Item, Name, Now, Object, Path, Receipt, Refusal, Settings,
-    State, Summary, Unlink, keys,
+    Action, Decision, Document, Entry, Error, Item, Name, Now, Object, Path, Receipt, Refusal,
+    Settings, State, Summary, Unlink, keys,
 };
 use synod_mvcc::{Compare, CompareOperator, CompareTarget, KeyRange, Move, TxnOperation};
 
@@ -166,7 +167,7 @@ impl State {
         let (entry, mut moved) =
             match source.bucket.settings.is_versioned() || target.is_versioned() {
                 true => self.moving_each(entry, from, to, now)?,
-                false => self.moving_all(entry, from, (to, target))?,
+                false => self.moving_all(entry, from, (to, target), now)?,
             };
         let marker = self.marker(from)?;
         moved.files += u64::from(marker.is_some());
@@ -225,17 +226,20 @@ impl State {
         entry: Entry,
         from: &Path,
         (to, settings): (&Path, Settings),
+        now: Now,
     ) -> Result<(Entry, Summary), Error> {
         let (source, target) = (from.marker_key(), to.marker_key());
         let rest_bytes_max =
             KEY_BYTES_MAX.checked_sub(to.prefix().len()).ok_or(Refusal::KeyTooLong)?;
         let key_bytes_max = (source.len() + rest_bytes_max) as u64;
         let (mut moved, leaves_bucket) = (Summary::default(), from.bucket() != to.bucket());
+        let mut has_tags = false;
         for found in self.scan(from.below()) {
             let found = found?;
             let object = decoded(&found, Object::decode)?;
             moved.files += 1;
             moved.bytes += object.size;
+            has_tags |= !object.properties.tags.is_empty();
             if moved.files > RENAMED_OBJECTS_MAX {
                 return Err(Refusal::TooManyObjects.into());
             }
@@ -255,11 +259,25 @@ impl State {
         if leaves_bucket {
             entry = entry.growing(to.bucket(), moved.bytes);
         }
-        if leaves_bucket && settings.encrypts {
-            // An object that is written meanwhile might not be encrypted.
+        if leaves_bucket && (settings.encrypts || settings.quota_bytes.is_some()) {
+            // An object that is written meanwhile might not be encrypted, or not fit.
             entry = entry.only_if(less_than(CompareTarget::Mod(self.revision().next())));
         }
-        Ok((entry.and(TxnOperation::Move(Move { from: source, to: target })), moved))
+        let of_source = |action: Action| action.below(from.bucket(), &from.prefix());
+        let of_target = |action: Action| action.below(to.bucket(), &to.prefix());
+        entry = entry.needing([Action::GET_OBJECT, Action::DELETE_OBJECT].map(of_source));
+        entry = entry.needing([of_target(Action::PUT_OBJECT)]);
+        if has_tags {
+            entry = entry.needing([
+                of_source(Action::GET_OBJECT_TAGGING),
+                of_target(Action::PUT_OBJECT_TAGGING),
+            ]);
+        }
+        let mut operation = Move { from: source, to: target, ..Move::default() };
+        if now.has_version_5 {
+            operation.stamp = Arrival { time_ms: now.time_ms, is_private: true }.encode();
+        }
+        Ok((entry.and(TxnOperation::Move(operation)), moved))
     }
 
     /// Settles the target's marker if the source has none to give it: its attributes end, and a bucket may have been empty.
@@ -295,6 +313,7 @@ impl State {
             return Err(Refusal::HasSettings.into());
         }
         let cors = keys::document(Document::Cors, from.bucket());
+        let entry = entry.needing([Action::DELETE_BUCKET.in_bucket(from.bucket())]);
         let entry = entry.only_if(is_empty(uploads)).delete(keys::bucket(from.bucket()));
         let entry = entry.if_unchanged(cors.clone()).delete(cors);
         Ok(match rules {

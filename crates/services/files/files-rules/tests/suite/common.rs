@@ -6,7 +6,8 @@ use std::sync::Arc;
 use synod_consensus::{Ballot, EntryKind, GroupId, Origin};
 use synod_files_rules::{
     Blob, BucketChange, Conditions, Content, Decision, Digests, Entry, Error, Hasher, Leased,
-    ListRequest, Listed, Name, Now, Object, Piece, Properties, PutOptions, Stamp, State, WriterId,
+    ListRequest, Listed, Name, Now, Object, Path, Piece, Properties, PutOptions, Stamp, State,
+    VersionId, WriterId,
 };
 use synod_mvcc::{Applied, Command, KeySpace};
 use synod_storage::MemoryEngine;
@@ -40,7 +41,12 @@ impl Group {
     pub(crate) fn now(&self) -> Now {
         self.drawn.set(self.drawn.get() + 1);
         let time_ms = 1000 * self.drawn.get();
-        Now { time_ms, write_id: self.drawn.get(), confirmed_ms: Some(time_ms) }
+        Now {
+            time_ms,
+            write_id: self.drawn.get(),
+            confirmed_ms: Some(time_ms),
+            has_version_5: true,
+        }
     }
 
     pub(crate) fn pass_days(&self, days: u64) {
@@ -137,6 +143,23 @@ impl Group {
 
     pub(crate) fn delete(&mut self, key: &str) {
         self.run(|state, now| state.delete(&name(key), &Conditions::default(), now)).unwrap();
+    }
+
+    pub(crate) fn erase(&mut self, key: &str, id: VersionId) {
+        self.run(|state, now| {
+            state.delete_version(&name(key), (id, &Conditions::default()), false, now)
+        })
+        .unwrap();
+    }
+
+    pub(crate) fn rename(&mut self, from: &str, to: &str) -> Object {
+        self.run(|state, now| state.rename(&name(from), &name(to), &Conditions::default(), now))
+            .unwrap()
+    }
+
+    pub(crate) fn rename_directory(&mut self, from: &str, to: &str) {
+        let [from, to] = [from, to].map(|key| Path::new(BUCKET, key).unwrap());
+        self.run(|state, now| state.rename_prefix(&from, &to, now)).unwrap();
     }
 
     pub(crate) fn object(&self, key: &str) -> Option<Object> {

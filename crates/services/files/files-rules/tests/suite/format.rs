@@ -42,7 +42,11 @@ fn the_records_keep_their_format() {
     group.run(|state, now| state.make_directory(&path, &attributes, now)).unwrap();
     let (unlink, to) =
         (Unlink { path, keeps_parent: true, receipt }, Path::new(BUCKET, "moved").unwrap());
-    group.run(|state, now| state.rename_path(&unlink, &to, IfExists::Refuse, now)).unwrap();
+    group
+        .run(|state, now| {
+            state.rename_path(&unlink, &to, IfExists::Refuse, Now { has_version_5: false, ..now })
+        })
+        .unwrap();
     expect_test::expect_file!["../golden/records-3.txt"].assert_eq(&records(&group));
     assert_eq!(group.state().upload(&name("open"), blob), Ok(upload));
 }
@@ -93,6 +97,19 @@ fn the_records_of_cluster_version_4_keep_their_format() {
         text += &format!("backup {} ={}\n", hex(&saved.key()), hex(&saved.value()));
     }
     expect_test::expect_file!["../golden/records-4.txt"].assert_eq(&text);
+}
+
+#[test]
+fn the_records_of_cluster_version_5_keep_their_format() {
+    let mut group = Group::new();
+    group.put("a/file", &inline("text"));
+    group.rename_directory("a", "b");
+    let stamped = records(&group);
+    group.change(&BucketChange::Versioning(true));
+    group.rename("b/file", "file");
+    group.erase("b/file", synod_files_rules::VersionId::Null);
+    expect_test::expect_file!["../golden/records-5.txt"]
+        .assert_eq(&format!("{stamped}\n{}", records(&group)));
 }
 
 fn hex(bytes: &[u8]) -> String {

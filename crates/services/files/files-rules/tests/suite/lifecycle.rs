@@ -1,7 +1,9 @@
 //! What sweeps expire, and when.
 
 use crate::common::{BUCKET, Group, inline, name};
-use synod_files_rules::{BucketChange, Entry, Lifecycle, Now, Properties, Rule, Sweep, Upload};
+use synod_files_rules::{
+    Attributes, BucketChange, Entry, Lifecycle, Now, Path, Properties, Rule, Sweep, Upload,
+};
 
 fn rule(prefix: &str) -> Rule {
     Rule { is_enabled: true, prefix: Some(prefix.into()), ..Rule::default() }
@@ -105,4 +107,44 @@ fn nothing_expires_by_a_doubtful_time_a_changed_rule_or_a_replaced_object() {
         !group.commit(&late[1])
             && group.state().document(BUCKET, synod_files_rules::Document::Lifecycle) == Ok(None)
     );
+}
+
+#[test]
+fn an_age_counts_from_the_last_rename_whatever_time_a_client_sets() {
+    let mut group = Group::new();
+    group.change(&BucketChange::Lifecycle(Some(Lifecycle(vec![Rule {
+        days: Some(3),
+        ..rule("trash/")
+    }]))));
+    let modified_ms = group.put("a/1", &inline("x")).modified_ms;
+    group.put("2", &inline("x"));
+    group.rename_directory("a", "b");
+    group.pass_days(9);
+    group.rename_directory("b", "trash");
+    group.rename("2", "trash/2");
+    group.put("trash/3", &inline("x"));
+    let long_ago = Attributes { modified_ms: Some(1), ..Attributes::default() };
+    group
+        .run(|state, now| state.set_attributes(&Path::new(BUCKET, "trash/3")?, &long_ago, now))
+        .unwrap();
+    assert_eq!(group.object("trash/1").unwrap().modified_ms, modified_ms);
+    assert_eq!(left_after(&mut group, 3), "trash/1:1 trash/2:1 trash/3:1");
+    assert_eq!(left_after(&mut group, 1), "");
+}
+
+#[test]
+fn neither_a_delete_marker_nor_a_deleted_version_counts_among_those_that_are_kept() {
+    let mut group = Group::new();
+    let rules = vec![Rule { old_version_days: Some(1), old_versions_kept: Some(1), ..rule("") }];
+    group.change(&BucketChange::Versioning(true));
+    group.change(&BucketChange::Lifecycle(Some(Lifecycle(rules))));
+    let [_, second] = ["1", "22"].map(|text| group.put("key", &inline(text)));
+    for _ in 0..2 {
+        group.delete("key");
+    }
+    group.pass_days(2);
+    let (late, _) = entries(&group, group.now());
+    group.erase("key", second.version.id());
+    assert!(late.len() == 1 && !group.commit(&late[0]));
+    assert_eq!(left_after(&mut group, 0), "key:0 key:0 key:1");
 }

@@ -43,11 +43,21 @@ fn nothing_ends_a_retention_in_compliance_mode_but_the_confirmed_time() {
         retain(None),
         retain(Some(Retention { mode: Mode::Compliance, until_ms: until_ms - 1 })),
         retain(Some(Retention { mode: Mode::Governance, until_ms: until_ms + 1 })),
-        state.rename(&key, &name("other"), &Conditions::default(), now).err(),
-        state.replace_headers(&key, object.blob, &PutOptions::default(), now).err(),
+        state
+            .rename(
+                &key,
+                &name("other"),
+                &Conditions::default(),
+                Now { has_version_5: false, ..now },
+            )
+            .err(),
         state.appendable(&key, now).err(),
     ];
-    assert_eq!(refusals, [(); 8].map(|()| Some(Refusal::Retained(Mode::Compliance).into())));
+    assert_eq!(
+        state.replace_headers(&key, object.blob, &PutOptions::default(), now),
+        Ok(Decision::Done(None))
+    );
+    assert_eq!(refusals, [(); 7].map(|()| Some(Refusal::Retained(Mode::Compliance).into())));
     assert_eq!(retain(Some(Retention { mode: Mode::Compliance, until_ms: until_ms + 1 })), None);
     let suspended = state.change_bucket(BUCKET, &BucketChange::Versioning(false), now);
     assert_eq!(suspended.err(), Some(Refusal::LockNeedsVersioning.into()));
@@ -78,4 +88,36 @@ fn a_bypass_needs_its_right_and_does_not_pass_a_legal_hold() {
     assert!(!group.commit(&late));
     group.pass_days(3);
     assert_eq!(group.run(erase(id, true)), Err(Refusal::LegalHold.into()));
+}
+
+#[test]
+fn governance_becomes_compliance_only_with_a_bypass() {
+    let (mut group, object) = locked(Mode::Governance);
+    let retention =
+        object.properties.retention.map(|old| Retention { mode: Mode::Compliance, ..old });
+    let change = |bypasses| {
+        move |state: &State, now| {
+            state.change_object(
+                &name("key"),
+                None,
+                &ObjectChange::Retention { retention, bypasses },
+                now,
+            )
+        }
+    };
+    assert_eq!(group.run(change(false)), Err(Refusal::Retained(Mode::Governance).into()));
+    assert!(group.entry(change(true)).rights.contains(&Action::BYPASS_GOVERNANCE.on(&name("key"))));
+}
+
+#[test]
+fn the_output_of_a_job_is_locked_only_once_it_is_published() {
+    let (mut group, _) = locked(Mode::Compliance);
+    let [failed, succeeded] = ["a", "b"].map(|attempt| format!("_out.synod-job-1/run-2/{attempt}"));
+    for key in [&failed, &succeeded] {
+        group.put(key, &inline("rows"));
+    }
+    group.delete(&failed);
+    assert!(group.rename(&succeeded, "out").properties.retention.is_some());
+    assert!(group.versions().into_iter().map(|(key, _)| key).eq(["key", "out"]));
+    group.collect();
 }

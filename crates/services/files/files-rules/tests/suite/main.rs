@@ -11,6 +11,7 @@ mod list;
 mod locks;
 mod multipart;
 mod outcomes;
+mod owners;
 mod rights;
 mod tree;
 mod versions;

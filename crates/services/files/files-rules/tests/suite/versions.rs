@@ -158,7 +158,7 @@ fn an_undeletion_brings_back_what_a_name_had_at_a_time() {
         (["earlier", "new", "overwritten", "twice"].map(name).into(), None)
     );
     let steps = ["earlier", "kept", "new", "overwritten", "twice", "twice"]
-        .map(|key| group.run(|state, now| state.undelete(&name(key), at_ms, now)).unwrap());
+        .map(|key| group.run(|state, now| state.undelete(&name(key), at_ms, true, now)).unwrap());
     let (same, copy) = (Undeletion::Unchanged, Undeletion::Copy(overwritten.version.id()));
     assert_eq!(
         steps,
@@ -181,7 +181,7 @@ fn a_rename_keeps_the_old_versions_of_both_names() {
         group.versions().into_iter().map(|(key, it)| format!("{key} {}", it.size)).collect();
     assert_eq!(
         (sizes, group.object("from")),
-        (["from 0", "from 1", "to 2", "to 3"].map(String::from).into(), None)
+        (["from 0", "from 2", "from 1", "to 2", "to 3"].map(String::from).into(), None)
     );
     group.collect();
 }

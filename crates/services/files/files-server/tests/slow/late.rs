@@ -7,7 +7,7 @@ use std::pin::pin;
 use std::time::Duration;
 use synod_files_rules::Saved;
 use synod_files_server::limits::REMOVAL_GAP_MAX;
-use synod_files_server::{Error, Path, Refusal, RestoreItem};
+use synod_files_server::{Error, Path, Refusal, RestoreItem, RestoreKind};
 use tokio::sync::mpsc;
 
 /// Enough for several steps of a deletion.
@@ -52,7 +52,8 @@ async fn a_restore_does_not_bring_back_what_a_client_deletes_while_its_bytes_arr
     let gateway = cluster.at("a");
     let bytes = Bytes::from(content(100_000));
     let saved = Saved::Object(name("report"), gateway.put("model", &bytes).await.unwrap());
-    let restore = gateway.files.begin_restore(&gateway.access, Some(7), &[]).await.unwrap();
+    let restore =
+        gateway.files.begin_restore(&gateway.access, RestoreKind::Whole(7), &[]).await.unwrap();
 
     let (items, received) = mpsc::channel(1);
     let client = async {

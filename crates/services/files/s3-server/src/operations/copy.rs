@@ -17,7 +17,7 @@ use crate::time::xml_time;
 use crate::xml::Document;
 use futures::TryFutureExt;
 use synod_files_server::{
-    Action, Body, Download, Encryption, Name, Object, OpenObject, Put, Refusal, VersionId, Written,
+    Action, Download, Encryption, Name, Object, OpenObject, Put, Refusal, Right, VersionId, Written,
 };
 use tokio::time::timeout;
 
@@ -34,7 +34,9 @@ pub(super) async fn object(call: &Call) -> Result<Response> {
         options.headers.clone_from(&original.headers);
     }
     let replaces_tags = self::replaces(head, "x-amz-tagging-directive")?;
-    if !replaces_tags {
+    if !replaces_tags && !original.properties.tags.is_empty() {
+        let right = Right { version, ..Action::GET_OBJECT_TAGGING.on(&source_name) };
+        call.files.require(&call.access, &[right]).await?;
         options.properties.tags.clone_from(&original.properties.tags);
     }
     let is_encrypted = original.properties.envelope.is_some()
@@ -59,7 +61,7 @@ pub(super) async fn object(call: &Call) -> Result<Response> {
         }
     }
     let (size, response) = (original.size, naming_source(original));
-    let put = call.files.begin_put(&call.access, name, options, Body::of(size)).await?;
+    let put = call.files.begin_copy(&call.access, &source, name, options).await?;
     let download = source.read(0..size).await?;
     let work = async { Ok(transfer(download, put).await?.commit().await?) };
     respond(response, work, object_result, |response, object| response.about(head, object)).await
@@ -72,8 +74,9 @@ pub(super) async fn part(call: &Call) -> Result<Response> {
     let range = head
         .header("x-amz-copy-source-range")?
         .map_or(Ok(0..size), |text| copy_range(text, size))?;
-    let (body, key) = (Body::of(range.end - range.start), customer_key(head, HEADER)?);
-    let put = call.files.begin_part(&call.access, name, id, body, key.as_ref()).await?;
+    let key = customer_key(head, HEADER)?;
+    let copied = (&source, range.end - range.start);
+    let put = call.files.begin_part_copy(&call.access, copied, name, id, key.as_ref()).await?;
     let download = source.read(range).await?;
     let work = async {
         let written = transfer(download, put).await?;

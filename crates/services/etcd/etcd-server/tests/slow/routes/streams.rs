@@ -30,6 +30,7 @@ const WAITS: [Route; 3] = [
 const ABSENT: [&str; 7] = [
     "synod.backup.v1.FileBackup/ExportFiles",
     "synod.backup.v1.FileBackup/RestoreFiles",
+    "synod.backup.v1.FileRestore/RestoreCopies",
     "synod.files.v1.Files/Get",
     "synod.compute.v1.Jobs/Wait",
     "synod.compute.v1.Wake/Wait",

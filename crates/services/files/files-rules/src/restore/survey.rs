@@ -1,0 +1,77 @@
+//! Says what a restore needs, and what it cannot bring back. It changes nothing, so it can be asked before or after one.
+
+use crate::{Error, Name, Now, Object, RestoreScope, Right, Saved, State};
+
+/// How records of a backup relate to a state.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Survey {
+    /// A sentence for each bucket whose settings differ.
+    pub differences: Vec<String>,
+    /// The names and ids of the versions that are absent, and have no place.
+    pub left_out: Vec<String>,
+    /// The size of the versions that a restore would add to buckets that exist, in bytes.
+    pub added_bytes: u64,
+    /// What the caller of that restore needs.
+    pub rights: Vec<Right>,
+}
+
+impl State {
+    /// # Errors
+    /// The state cannot be read.
+    pub fn survey(
+        &self,
+        records: &[Saved],
+        scope: RestoreScope,
+        now: Now,
+    ) -> Result<Survey, Error> {
+        let mut survey = Survey::default();
+        for record in records {
+            match record {
+                Saved::Bucket(bucket, documents) => {
+                    let settings = self.differences(bucket, documents)?.join(", ");
+                    if !settings.is_empty() {
+                        let name = &bucket.name;
+                        survey.differences.push(format!("the bucket {name} keeps these settings, which differ from the backup's: {settings}"));
+                    }
+                }
+                Saved::Object(name, object) => {
+                    self.survey_version(&mut survey, (name, object), scope, now)?
+                }
+                Saved::Definition(_) => {}
+            }
+        }
+        Ok(survey)
+    }
+
+    fn survey_version(
+        &self,
+        survey: &mut Survey,
+        (name, saved): (&Name, &Object),
+        scope: RestoreScope,
+        now: Now,
+    ) -> Result<(), Error> {
+        if saved.version.is_marker || self.find_bucket(name.bucket())?.is_none() {
+            return Ok(());
+        }
+        if self.place_of(name, saved.version, scope, now)?.is_some() {
+            survey.added_bytes = survey.added_bytes.saturating_add(saved.size);
+            if scope == RestoreScope::Copies {
+                survey.rights.extend(saved.properties.clone().of_copy().rights(name));
+            }
+            return Ok(());
+        }
+        // The restore of a part skips the objects that exist, as its user expects.
+        if scope != RestoreScope::Whole && saved.version.is_current() {
+            return Ok(());
+        }
+        let found = self.history(name)?.find(Some(saved.version.id()))?;
+        if found.is_none_or(|found| found.etag != saved.etag) {
+            survey.left_out.push(format!(
+                "{:?} (version {})",
+                name.to_string(),
+                saved.version.id()
+            ));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,65 @@
+//! Finds the principals of policies that are roles or access keys. Their statements apply to no request, so a `Deny` protects nothing.
+
+use crate::Error;
+use crate::limits::PRINCIPALS_INTERVAL;
+use crate::shared::{Shared, blocking};
+use std::sync::Arc;
+use synod_access::MemberProblem;
+use synod_auth::Accounts;
+use synod_files_rules::{Policy, Refusal};
+use tracing::debug;
+
+/// A name that nothing has yet may become that of a user.
+fn is_no_user(accounts: &Accounts, name: &str) -> bool {
+    accounts.user(name).is_none() && (accounts.role(name).is_some() || accounts.key(name).is_some())
+}
+
+/// Refuses such a policy in a new cluster, and warns of it in others.
+pub(crate) async fn check(shared: &Shared, bucket: &str, policy: &Policy) -> Result<(), Error> {
+    let meta = &shared.cluster.meta;
+    let find = |accounts: &Accounts| policy.principals().find(|name| is_no_user(accounts, name));
+    let Some(name) = meta.read_accounts(find).await? else { return Ok(()) };
+    if meta.environment().has_defaults_of(5) {
+        return Err(Refusal::PrincipalIsNoUser.into());
+    }
+    warn(shared, bucket, name);
+    Ok(())
+}
+
+/// Warns of stored policies, while this node leads the group of files. Runs until it is dropped.
+pub(crate) async fn watch(shared: Arc<Shared>) {
+    loop {
+        shared.cluster.clock().sleep(PRINCIPALS_INTERVAL).await;
+        if let Err(error) = examine_all(&shared).await {
+            debug!("cannot examine the policies yet: {error}");
+        }
+    }
+}
+
+async fn examine_all(shared: &Shared) -> Result<(), Error> {
+    if shared.cluster.as_leader()?.is_none() {
+        return Ok(());
+    }
+    let state = shared.cluster.state()?;
+    let principals = blocking(move || state.principals()).await?;
+    if principals.is_empty() {
+        return Ok(());
+    }
+    let accounts = shared.cluster.meta.known_accounts();
+    if let Some((bucket, name)) = principals.iter().find(|(_, name)| is_no_user(&accounts, name)) {
+        warn(shared, bucket, name);
+    }
+    Ok(())
+}
+
+fn warn(shared: &Shared, bucket: &str, name: &str) {
+    let problem = MemberProblem {
+        kind: "policy-without-effect",
+        text: format!(
+            "The policy of the bucket {bucket} names {name:?}, which is a role or an access key. Policies apply only to users."
+        ),
+        remedy: "Name the users in the policy instead.",
+        ..MemberProblem::default()
+    };
+    shared.cluster.meta.environment().problems.raise_for(problem, 2 * PRINCIPALS_INTERVAL);
+}
