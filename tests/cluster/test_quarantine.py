@@ -72,3 +72,14 @@ def test_lost_writes_are_rescued(run: Run) -> None:
         cluster.run("backup", "create", "rescued", "--data-dir=n5-aside")
         cluster.run("backup", "restore", "rescued", "--prefix=lost/", "--as=found/")
         assert cluster.run("get", "found/", "--prefix", "--count") == f"{LOST_KEYS}\n"
+
+        # The operator overrules the quarantine, and continues the cluster from that member.
+        cluster.kill(*cluster.running())
+        cluster.wipe("n5")
+        shutil.rmtree((cluster.directory / "n5-aside").rename(cluster.directory / "n5") / "quarantine")
+        cluster.run("recover", "--data-dir=n5", "--confirm")
+        cluster.members = ["n5"]
+        cluster.start("n5")
+        cluster.add("n6")
+        assert cluster.run("get", "lost/", "--prefix", "--count", at="n6") == f"{LOST_KEYS}\n"
+        cluster.expect_equal_replicas()
