@@ -6,6 +6,7 @@ import subprocess
 import pytest
 
 from tests.files.buckets import Bucket, statement
+from tests.files.test_backups import lose_all_disks
 from tests.hadoop.webhdfs import webhdfs
 from tests.harness.cargo import FOURTH_RELEASE, release
 from tests.harness.checks import TIMEOUT_SECONDS, eventually, in_parallel, wait_for
@@ -29,6 +30,27 @@ def test_many_objects(run: Run) -> None:
         assert bucket.gateway.names(BUCKET) == keys
         ended = cluster.attempt(*restore)
         assert ended.returncode == 0 and "differ from the backup's: quota" in ended.stderr
+
+
+@pytest.mark.smoke
+def test_a_whole_restore_names_what_a_live_bucket_lacks(run: Run) -> None:
+    """Another bucket of the same name keeps its settings, also if the restore is repeated."""
+    with run.cluster(size=1) as cluster:
+        bucket = Bucket(cluster.gateway("n1"), BUCKET)
+        bucket.set_versioning()
+        old, new = (bucket.put("key", text) for text in (b"old", b"new"))
+        restore = ("backup", "restore", "backups", "--files", "--backup",
+                   cluster.read("backup", "create", "backups")["backup"])
+        lose_all_disks(cluster)
+        cluster.start("n1")
+        cluster.await_files()
+        bucket.put("live", b"")
+        ended = cluster.attempt(*restore)
+        assert ended.returncode == 4 and "backup's: versioning" in ended.stderr
+        assert old in ended.stderr and new not in ended.stderr and bucket.get("key") == b"new"
+        bucket.set_versioning()
+        ended = cluster.attempt(*restore)
+        assert ended.returncode == 4 and old in ended.stderr
 
 
 @pytest.mark.engine

@@ -292,9 +292,10 @@ def commit(world: World, request: Request) -> None:
 @path(1.5, "admin-server", "undelete")
 def undelete(world: World, request: Request) -> None:
     deleted = [name for name in world.state.histories if not world.state.current(name) and name.endswith(".csv")]
-    request.output = world.chance.choice(deleted or [world.any_name()])
+    name = world.chance.choice(deleted or [world.any_name()])
+    request.output = name.rpartition("/")[0] + "/"
     request.undeletes = request.may_publish = True
-    seconds = world.last_seen.get(request.output, world.now())
+    seconds = world.last_seen.get(name, world.now())
     at = datetime.datetime.fromtimestamp(seconds, datetime.UTC).isoformat()
     request.refusal = world.command(request.user, "files", "undelete", request.output, f"--at={at}")
 

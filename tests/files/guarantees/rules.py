@@ -18,7 +18,8 @@ class Ages:
     replaced: dict[tuple[str, str], float] = dataclasses.field(default_factory=dict)
 
     def note(self, step: "Step") -> None:
-        for version in step.added():
+        undeleted = [it for it in step.after.files() if step.request.undeletes and not step.before.current(it.name)]
+        for version in step.added() + undeleted:
             self.arrived[version.name, version.id] = step.now
             self.replaced.pop((version.name, version.id), None)
         old = [(it.name, it.id) for history in step.after.histories.values() for it in history[1:]]

@@ -40,7 +40,13 @@ impl Undelete {
             let page = remote
                 .long_call(async |mut client: Client| client.undelete(request.clone()).await)
                 .await;
-            let page = page.map_err(|problem| self.prefix.not_listed(problem))?;
+            let page = page.map_err(|problem| match objects {
+                0 => self.prefix.not_listed(problem),
+                _ => Problem::Incomplete(format!(
+                    "only {objects} objects are back: {}. The same command continues",
+                    problem.reason()
+                )),
+            })?;
             (objects, too_new, need_key) =
                 (objects + page.objects, too_new + page.too_new, need_key + page.need_key);
             if page.next.is_empty() {

@@ -80,9 +80,11 @@ impl State {
                 return Ok(Decision::Done(Undeletion::Copy(found.version.id())));
             }
             let step = if newer_count == 0 { Undeletion::Complete } else { Undeletion::Partial };
+            // With its old age, the rule that has expired it would do so again.
+            let next = history.older().next().transpose()?.map(|next| next.arriving(now));
             let rights = [Action::PUT_OBJECT.on(name), Action::DELETE_VERSION_AS_WRITER.on(name)];
             return Ok(Decision::Propose(
-                history.erasing(marker, false, now)?.needing(rights),
+                history.erasing_above(marker, next, false, now)?.needing(rights),
                 step,
             ));
         }

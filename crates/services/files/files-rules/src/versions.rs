@@ -392,8 +392,21 @@ impl History<'_> {
         bypasses: bool,
         now: Now,
     ) -> Result<Entry, Error> {
-        let (key, is_head) = (self.key_of(object), object.version.replaced_ms.is_none());
-        let entry = match is_head.then(|| self.older().next()).flatten().transpose()? {
+        let is_head = object.version.replaced_ms.is_none();
+        let next = is_head.then(|| self.older().next()).flatten().transpose()?;
+        self.erasing_above(object, next, bypasses, now)
+    }
+
+    /// Like [`History::erasing`], with the record that the next older version gets as the new head.
+    pub(crate) fn erasing_above(
+        &self,
+        object: &Object,
+        next: Option<Object>,
+        bypasses: bool,
+        now: Now,
+    ) -> Result<Entry, Error> {
+        let key = self.key_of(object);
+        let entry = match next {
             Some(next) => {
                 let (old_key, version) =
                     (self.key_of(&next), Version { replaced_ms: None, ..next.version });

@@ -5,6 +5,7 @@
 
 use crate::entry::Witness;
 use crate::multipart::assemble;
+use crate::staging::is_staged;
 use crate::versions::Size;
 use crate::{
     Algorithm, Blob, ChecksumType, Conditions, Decision, Digests, Encryption, Entry, Error, Etag,
@@ -227,7 +228,7 @@ impl State {
     ) -> Result<Decision<Option<Object>>, Error> {
         let history = self.check_put(name, options)?;
         let old = history.object(None)?;
-        if old.blob != blob || history.keeps_head() {
+        if old.blob != blob || (history.keeps_head() && !is_staged(name.key())) {
             return Ok(Decision::Done(None));
         }
         old.properties.check_unlocked(false, now)?;

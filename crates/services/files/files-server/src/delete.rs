@@ -1,9 +1,9 @@
 //! Deletes objects and versions, and brings deleted objects back.
 
 use crate::limits::{ENTRY_KEYS_MAX, PAGE_BYTES_MAX, UNDELETES_AT_ONCE_MAX};
-use crate::rights::audited;
+use crate::rights::{allows, audited};
 use crate::shared::blocking;
-use crate::{Error, Files};
+use crate::{Error, Files, usage};
 use futures::{StreamExt, TryStreamExt, stream};
 use std::collections::{BTreeMap, BTreeSet};
 use synod_access::Access;
@@ -186,6 +186,7 @@ impl Files {
             [Action::LIST_VERSIONS, Action::PUT_OBJECT].map(|it| it.below(&bucket, &prefix));
         let state = self.request(access, &rights)?.confirmed_state().await?;
         let (names, last) = blocking(move || state.deleted_names(&bucket, &prefix, &after)).await?;
+        self.require_to_copy_back(access, names.clone(), at_ms).await?;
         let undeleted =
             Undeleted { next: last.map(|it| it.key().to_owned()), ..Undeleted::default() };
         let each = stream::iter(names).map(|name| self.undelete_one(access, name, at_ms));
@@ -199,6 +200,37 @@ impl Files {
             Ok(undeleted)
         };
         each.buffer_unordered(UNDELETES_AT_ONCE_MAX).try_fold(undeleted, count).await
+    }
+
+    /// Refuses to undelete any of these names of one bucket, unless the copies for all of them are allowed, and fit.
+    async fn require_to_copy_back(
+        &self,
+        access: &Access,
+        names: Vec<Name>,
+        at_ms: u64,
+    ) -> Result<(), Error> {
+        let state = self.shared.cluster.state()?;
+        let now = self.shared.cluster.now().await?;
+        let caller = access.clone();
+        let (rights, bytes) = blocking(move || {
+            let mut rights = Vec::new();
+            let mut bytes = 0;
+            for name in names {
+                let may_erase =
+                    allows(&state, &caller, &Action::DELETE_VERSION_AS_WRITER.on(&name));
+                if let Decision::Done(Undeletion::Copy(id)) =
+                    state.undelete(&name, at_ms, may_erase, now)?
+                {
+                    bytes += state.history(&name)?.object(Some(id))?.size;
+                    rights.push(Right { version: Some(id), ..Action::GET_OBJECT.on(&name) });
+                }
+            }
+            Ok::<_, Error>((rights, bytes))
+        })
+        .await?;
+        let Some(first) = rights.first() else { return Ok(()) };
+        self.require(access, &rights).await?;
+        usage::check_quota(&self.shared, &first.bucket, bytes).await
     }
 
     /// `None` if it needs a customer's key.

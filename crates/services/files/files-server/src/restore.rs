@@ -23,6 +23,9 @@ use synod_mvcc::Revision;
 use tokio::sync::mpsc::Receiver;
 use tokio::task::JoinSet;
 
+/// The progress of this backup, which does not exist, says that a restore has begun in a cluster that waited for none.
+const UNAWAITED: u64 = 0;
+
 /// What a restore reads: records in ascending order of their keys, each object followed by its stored bytes.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum RestoreItem {
@@ -76,7 +79,7 @@ struct Target {
     /// The revision at which the restore first began, if that is recorded.
     begun: Option<Revision>,
     scope: RestoreScope,
-    /// Whether a restore was pending before this call.
+    /// Whether the cluster was restored without its files, and still waits for them.
     awaits_files: bool,
 }
 
@@ -145,7 +148,7 @@ impl Files {
         let mut tracked = None;
         if let RestoreKind::Whole(backup) = kind {
             self.ready()?;
-            target.awaits_files = self.set_restore_pending(true).await?;
+            target.awaits_files = target.become_pending().await?;
             target.record_position(backup, &Bytes::new()).await?;
             tracked = self
                 .shared
@@ -209,15 +212,9 @@ impl Restore {
         while let Some(item) = items.recv().await {
             let RestoreItem::Record(key, value) = item else { return Err(malformed()) };
             let saved = Saved::decode(&key, value).ok().filter(|_| key > self.position);
-            let saved = saved.ok_or_else(malformed)?;
-            // A repeated restore finds itself pending, and must not take that for a reason to complete this bucket.
-            let is_final = matches!(saved, Saved::Bucket(..)) && !self.target.awaits_files;
-            bytes += self.restore(saved, &mut items).await?;
+            bytes += self.restore(saved.ok_or_else(malformed)?, &mut items).await?;
             (self.position, records) = (key, records + 1);
-            if is_final
-                || records >= RESTORE_CHECKPOINT_RECORDS
-                || bytes >= RESTORE_CHECKPOINT_BYTES
-            {
+            if records >= RESTORE_CHECKPOINT_RECORDS || bytes >= RESTORE_CHECKPOINT_BYTES {
                 self.checkpoint().await?;
                 (records, bytes) = (0, 0);
             }
@@ -311,6 +308,17 @@ impl Restore {
 }
 
 impl Target {
+    /// Makes the restore pending. Returns [`Target::awaits_files`], which an interrupted restore must not make true.
+    async fn become_pending(&self) -> Result<bool, Error> {
+        let cluster = &self.files.shared.cluster;
+        confirm(&cluster.meta).await?;
+        if !self.files.is_restore_pending()? {
+            self.record_position(UNAWAITED, &Bytes::new()).await?;
+            self.files.set_restore_pending(true).await?;
+        }
+        Ok(cluster.confirmed_state().await?.progress(UNAWAITED)?.is_none())
+    }
+
     /// Whether no client has written or deleted a record since the restore began. Each decision asks again, because a client
     /// may do so while the object's bytes arrive.
     fn is_wanted(&self, state: &State, key: &Bytes) -> Result<bool, synod_files_rules::Error> {

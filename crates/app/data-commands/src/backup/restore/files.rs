@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use synod_backup::{Backup, BackupError, FileRecord, FilesDamage, Record, Verifier};
 use synod_cli::problem::Problem;
-use synod_files_server::{Document, Name, RestoreItem, Saved, Settings};
+use synod_files_server::{Document, Name, RestoreItem, Saved, Settings, Versioning};
 use tokio::sync::mpsc::{self, Receiver, Sender};
 use tokio::task::JoinHandle;
 
@@ -153,7 +153,13 @@ impl Verified {
         match &mut saved {
             // A copy is private, and neither expires nor locks anything.
             Saved::Bucket(bucket, documents) if from.bucket != to.bucket => {
-                let Settings { versioning, encrypts, .. } = bucket.settings;
+                let encrypts = bucket.settings.encrypts;
+                // While versioning is suspended, the new head would displace a version.
+                let versioning = if bucket.settings.is_versioned() {
+                    Versioning::Enabled
+                } else {
+                    Versioning::Never
+                };
                 (bucket.name, bucket.settings) =
                     (to.bucket.clone(), Settings { versioning, encrypts, ..Settings::default() });
                 documents.retain(|kind, _| *kind == Document::Tags);

@@ -67,7 +67,7 @@ pub(super) async fn survey(
         }
         for version in &response.left_out {
             eprintln!(
-                "WARNING: {version} is not restored: its bucket keeps no versions, or another one has its place. --only and --as restore it into a new bucket"
+                "WARNING: {version} is missing: its bucket has kept no versions, another one has its place, or it was deleted again. --only and --as restore it into a new bucket"
             );
             finding = Finding::Differences;
         }

@@ -1,13 +1,14 @@
-//! Says what a restore needs, and what it cannot bring back. It changes nothing, so it can be asked before or after one.
+//! Says what a restore needs, and what it cannot bring back. A part is surveyed before its restore, and a whole backup afterwards.
 
-use crate::{Error, Name, Now, Object, RestoreScope, Right, Saved, State};
+use crate::{Error, Name, Now, Object, RestoreScope, Right, Saved, State, keys};
+use synod_mvcc::Revision;
 
 /// How records of a backup relate to a state.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Survey {
     /// A sentence for each bucket whose settings differ.
     pub differences: Vec<String>,
-    /// The names and ids of the versions that are absent, and have no place.
+    /// The names and ids of the versions that stay absent.
     pub left_out: Vec<String>,
     /// The size of the versions that a restore would add to buckets that exist, in bytes.
     pub added_bytes: u64,
@@ -53,19 +54,22 @@ impl State {
         if saved.version.is_marker || self.find_bucket(name.bucket())?.is_none() {
             return Ok(());
         }
-        if self.place_of(name, saved.version, scope, now)?.is_some() {
+        let has_place = self.place_of(name, saved.version, scope, now)?.is_some();
+        if has_place {
             survey.added_bytes = survey.added_bytes.saturating_add(saved.size);
             if scope == RestoreScope::Copies {
                 survey.rights.extend(saved.properties.clone().of_copy().rights(name));
             }
-            return Ok(());
         }
-        // The restore of a part skips the objects that exist, as its user expects.
-        if scope != RestoreScope::Whole && saved.version.is_current() {
-            return Ok(());
-        }
-        let found = self.history(name)?.find(Some(saved.version.id()))?;
-        if found.is_none_or(|found| found.etag != saved.etag) {
+        let is_left_out = match scope {
+            RestoreScope::Whole if has_place => !self.was_deleted_lately(name, saved)?,
+            RestoreScope::Whole => self.lacks(name, saved)?,
+            // The restore of a part skips the objects that exist, as its user expects.
+            RestoreScope::Part | RestoreScope::Copies => {
+                !has_place && !saved.version.is_current() && self.lacks(name, saved)?
+            }
+        };
+        if is_left_out {
             survey.left_out.push(format!(
                 "{:?} (version {})",
                 name.to_string(),
@@ -73,5 +77,16 @@ impl State {
             ));
         }
         Ok(())
+    }
+
+    fn lacks(&self, name: &Name, saved: &Object) -> Result<bool, Error> {
+        let history = self.history(name)?;
+        let id = history.settings().is_versioned().then(|| saved.version.id());
+        Ok(history.find(id)?.is_none_or(|found| found.etag != saved.etag))
+    }
+
+    /// Whether a client or a lifecycle rule has removed an absent version, as far as the history goes back.
+    fn was_deleted_lately(&self, name: &Name, saved: &Object) -> Result<bool, Error> {
+        self.has_changed(&keys::version(name, saved.version), Revision::FIRST)
     }
 }

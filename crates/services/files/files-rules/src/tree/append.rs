@@ -88,6 +88,8 @@ impl State {
             let is_public = new.properties.is_public && !history.settings().blocked().refuses_acls;
             new.properties = Properties { is_public, ..new.properties.of_copy() };
             (entry, new) = history.writing(Entry::blank(self), new, Size::Added, now)?;
+            // The name has had these tags and this ACL before.
+            entry.rights.retain(|right| right.action == Action::PUT_OBJECT);
             if is_same_blob {
                 entry = entry.sharing(name, &old, now);
             }

@@ -3,10 +3,11 @@
 use crate::codec::Arrival;
 use crate::entry::{has_keys, is_empty};
 use crate::limits::{ENTRY_BYTES_MAX, KEY_BYTES_MAX, RENAMED_OBJECTS_MAX, RENAMED_VERSIONS_MAX};
+use crate::staging::is_staged;
 use crate::state::{decoded, name_of};
 use crate::{
     Action, Decision, Document, Entry, Error, Item, Name, Now, Object, Path, Receipt, Refusal,
-    Settings, State, Summary, Unlink, keys,
+    Right, Settings, State, Summary, Unlink, keys,
 };
 use synod_mvcc::{Compare, CompareOperator, CompareTarget, KeyRange, Move, TxnOperation};
 
@@ -234,6 +235,7 @@ impl State {
         let key_bytes_max = (source.len() + rest_bytes_max) as u64;
         let (mut moved, leaves_bucket) = (Summary::default(), from.bucket() != to.bucket());
         let mut has_tags = false;
+        let mut staging_rights = Vec::new();
         for found in self.scan(from.below()) {
             let found = found?;
             let object = decoded(&found, Object::decode)?;
@@ -246,8 +248,9 @@ impl State {
             if found.key.len() as u64 > key_bytes_max {
                 return Err(Refusal::KeyTooLong.into());
             }
-            if leaves_bucket {
-                settings.check_encrypted(&object)?;
+            settings.check_encrypted(&object)?;
+            if staging_rights.is_empty() {
+                staging_rights = rights_to_staging(from, to, &found.key[source.len()..])?;
             }
         }
         let less_than =
@@ -266,7 +269,7 @@ impl State {
         let of_source = |action: Action| action.below(from.bucket(), &from.prefix());
         let of_target = |action: Action| action.below(to.bucket(), &to.prefix());
         entry = entry.needing([Action::GET_OBJECT, Action::DELETE_OBJECT].map(of_source));
-        entry = entry.needing([of_target(Action::PUT_OBJECT)]);
+        entry = entry.needing([of_target(Action::PUT_OBJECT)]).needing(staging_rights);
         if has_tags {
             entry = entry.needing([
                 of_source(Action::GET_OBJECT_TAGGING),
@@ -323,4 +326,18 @@ impl State {
             _ => entry,
         })
     }
+}
+
+/// The rights to one name in a directory, if the directory's rename begins or ends its [staging](crate::staging).
+fn rights_to_staging(from: &Path, to: &Path, rest: &[u8]) -> Result<Vec<Right>, Refusal> {
+    let rest = String::from_utf8_lossy(rest);
+    let source = from.prefix() + &rest;
+    let target = to.prefix() + &rest;
+    if is_staged(&source) == is_staged(&target) {
+        return Ok(Vec::new());
+    }
+    Ok(vec![
+        Action::GET_OBJECT.on(&Name::new(from.bucket(), source)?),
+        Action::PUT_OBJECT.on(&Name::new(to.bucket(), target)?),
+    ])
 }

@@ -148,3 +148,17 @@ fn neither_a_delete_marker_nor_a_deleted_version_counts_among_those_that_are_kep
     assert!(late.len() == 1 && !group.commit(&late[0]));
     assert_eq!(left_after(&mut group, 0), "key:0 key:0 key:1");
 }
+
+#[test]
+fn an_undeleted_object_does_not_expire_again_at_once() {
+    let mut group = Group::new();
+    group.change(&BucketChange::Versioning(true));
+    group.change(&BucketChange::Lifecycle(Some(Lifecycle(vec![Rule {
+        days: Some(3),
+        ..rule("")
+    }]))));
+    let at_ms = group.put("key", &inline("x")).modified_ms;
+    assert_eq!(left_after(&mut group, 4), "key:0 key:1");
+    group.run(|state, now| state.undelete(&name("key"), at_ms, true, now)).unwrap();
+    assert_eq!(left_after(&mut group, 3), "key:1");
+}

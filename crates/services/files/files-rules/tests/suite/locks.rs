@@ -1,9 +1,10 @@
 //! A locked version stays, whatever asks for its end.
 
 use crate::common::{BUCKET, Group, inline, name};
+use synod_auth::Need;
 use synod_files_rules::{
     Action, BucketChange, Conditions, Decision, DefaultRetention, Error, Mode, Now, Object,
-    ObjectChange, PutOptions, Refusal, Retention, State, Version, VersionId,
+    ObjectChange, Path, Principal, PutOptions, Refusal, Retention, State, Version, VersionId,
 };
 
 fn locked(mode: Mode) -> (Group, Object) {
@@ -120,4 +121,17 @@ fn the_output_of_a_job_is_locked_only_once_it_is_published() {
     assert!(group.rename(&succeeded, "out").properties.retention.is_some());
     assert!(group.versions().into_iter().map(|(key, _)| key).eq(["key", "out"]));
     group.collect();
+}
+
+#[test]
+fn no_rename_of_a_directory_hands_staged_files_to_a_user() {
+    let mut group = Group::new();
+    group.put("a/_out.synod-job-1/run-2/part", &inline("rows"));
+    let needs_root = |from: &str| {
+        let [from, to] = [from, "b"].map(|key| Path::new(BUCKET, key).unwrap());
+        let entry = group.entry(|state, now| state.rename_prefix(&from, &to, now));
+        let writer = Principal { user: Some("ann"), meets: &|need| *need != Need::Root };
+        group.state().needs(&entry.rights, writer).unwrap().unwrap().contains(&Need::Root)
+    };
+    assert_eq!(["a", "a/_out.synod-job-1"].map(needs_root), [false, true]);
 }
