@@ -1,5 +1,6 @@
 """Change feeds: their messages, rights and limits. `test_orders.py` runs them while nodes are killed."""
 
+import contextlib
 import json
 import pathlib
 import shutil
@@ -7,11 +8,11 @@ import urllib.parse
 
 import pytest
 
-from synod import Commit
+from synod import Client, Commit, Unavailable, Unknown
 from tests.cluster.lifecycle_clocks import await_finding
 from tests.files.buckets import Bucket
 from tests.hadoop.webhdfs import WebHdfs
-from tests.harness.checks import eventually, expect, wait_for
+from tests.harness.checks import eventually, expect, in_parallel, wait_for
 from tests.harness.cluster import CLIENT_PORT, ROOT_USER, WEBHDFS_PORT, ZOOKEEPER_PORT, Cluster
 from tests.harness.run import Run
 from tests.sagas.api import send
@@ -207,6 +208,38 @@ def test_the_source_keeps_its_history_up_to_the_limit(run: Run) -> None:
         )
         wait_for("the finding ends", lambda: "patient" not in cluster.attempt("cluster", "health").stdout)
         expect_refusal(cluster, "without a gap", "topic", "resume", "hasty")
+
+
+def test_commits_of_files_stay_in_order_when_their_node_dies(run: Run) -> None:
+    """Some of 16 commits are then decided, but their files are not yet renamed."""
+    with run.cluster(ports=("s3", "kafka")) as cluster:
+        for attempt in range(3):
+            leader, topic = cluster.leader(), f"shop-{attempt}"
+            victim, shop = min(set(cluster.members) - {leader}), Bucket(cluster.gateway(leader), topic).create()
+            cluster.run("topic", "create", topic, f"--follow=s3://{topic}/done/")
+            keys = [[f"{writer:02}/{number}" for number in range(5)] for writer in range(16)]
+            in_parallel(lambda key: shop.put(key, b""), sum(keys, []), 8)
+            asked, other = (Client(f"{cluster.host(it)}:{CLIENT_PORT}", timeout=seconds)
+                            for it, seconds in ((victim, 0.3), (leader, 60)))
+
+            def publish(key: str) -> Commit:
+                return Commit().put(f"{topic}/{key}", "").rename_file(f"s3://{topic}/{key}", f"s3://{topic}/done/{key}")
+
+            def write(own: list[str]) -> list[str]:
+                with contextlib.suppress(Unknown, Unavailable):
+                    for key in own[:-1]:
+                        asked.commit(publish(key))
+                        if key == own[1]:
+                            cluster.processes[victim].kill()
+                seen = [key for key in own if other.get(f"{topic}/{key}") is not None]
+                other.commit(publish(own[-1]))
+                return [f"done/{key}" for key in (*seen, own[-1])]
+
+            orders = in_parallel(write, keys, len(keys))
+            found = [it.key for it in await_messages(cluster, topic, len(shop.gateway.names(topic, "done/")))]
+            assert [[key for key in found if key in order] for order in orders] == orders
+            cluster.kill(victim)
+            cluster.start(victim)
 
 
 def test_a_full_disk_can_be_compacted(run: Run) -> None:

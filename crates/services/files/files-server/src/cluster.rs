@@ -5,7 +5,7 @@ use crate::error::{STARTING, is_transient};
 use crate::limits::{RETRY_DELAY, WAIT_TIMEOUT};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
-use synod_access::{Access, AccessControl, ClusterClock, Context, GroupFinder, draw};
+use synod_access::{Access, AccessControl, ClusterClock, Context, Failure, GroupFinder, draw};
 use synod_catalog::{Copies, SlotTable};
 use synod_consensus::{GroupId, StoreId};
 use synod_files_rules::{Blob, FILES, Now, Placement, Refusal, State};
@@ -155,9 +155,16 @@ impl Cluster {
 
 /// Confirms a read of a group, and waits for a leader if there is none.
 pub(crate) async fn confirm(access: &Access) -> Result<(), Error> {
+    retrying(|| access.linearize()).await
+}
+
+/// Retries a call that can be repeated, for as long as an election may take.
+pub(crate) async fn retrying<F: Future<Output = Result<(), Failure>>>(
+    call: impl Fn() -> F,
+) -> Result<(), Error> {
     let deadline = Instant::now() + WAIT_TIMEOUT;
     loop {
-        match access.linearize().await {
+        match call().await {
             Err(failure) if is_transient(&failure) && Instant::now() < deadline => {
                 sleep(RETRY_DELAY).await
             }

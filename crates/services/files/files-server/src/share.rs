@@ -1,5 +1,6 @@
 //! The share of files in a commit over several groups.
 
+use crate::cluster::retrying;
 use crate::files::renaming;
 use crate::{Error, Files};
 use std::collections::BTreeMap;
@@ -7,6 +8,12 @@ use synod_access::{Access, Share};
 use synod_auth::Need;
 use synod_files_rules::{Action, FileChange};
 use synod_mvcc::Part;
+
+/// A client gets its response before the files of its commit change. If that node dies, they change seconds later, and a feed
+/// would show the client's next commit first.
+async fn finish_decided_commits(client: &Access) -> Result<(), Error> {
+    retrying(|| client.linearize_commits()).await
+}
 
 impl Files {
     /// Decides on changes that name each object once. If the commit finds that a precondition no longer holds, decide again.
@@ -19,6 +26,7 @@ impl Files {
         changes: &[FileChange],
     ) -> Result<Share, (usize, Error)> {
         let client = self.shared.cluster.client(access).map_err(|error| (0, error))?;
+        finish_decided_commits(&client).await.map_err(|error| (0, error))?;
         let (mut whole, mut all_needs) = (Part::default(), Vec::new());
         let mut growths = BTreeMap::new();
         for (at, change) in changes.iter().enumerate() {
