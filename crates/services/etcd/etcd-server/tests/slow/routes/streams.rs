@@ -27,7 +27,7 @@ const WAITS: [Route; 3] = [
 ];
 
 /// Streams that the server of these tests does not have.
-const ABSENT: [&str; 7] = [
+const ABSENT: [&str; 8] = [
     "synod.backup.v1.FileBackup/ExportFiles",
     "synod.backup.v1.FileBackup/RestoreFiles",
     "synod.backup.v1.FileRestore/RestoreCopies",
