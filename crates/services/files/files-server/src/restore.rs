@@ -264,7 +264,10 @@ impl Restore {
             // An old version needs its head in place: an object, which came before all versions, or the marker just before it.
             let (last, is_head) =
                 (self.last_versioned.take(), object.version.replaced_ms.is_none());
-            if last.is_none_or(|(last, was_head)| was_head && last == name) {
+            // A head without an order gets one above the first version that is restored, which must be the newest.
+            let head = self.target.files.shared.cluster.state()?.object(&name).ok().flatten();
+            let lacks_order = head.is_some_and(|head| head.version.order == 0);
+            if lacks_order || last.is_none_or(|(last, was_head)| was_head && last == name) {
                 self.wait_for_puts(0).await?;
             }
             self.last_versioned = Some((name.clone(), is_head));
