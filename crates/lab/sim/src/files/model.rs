@@ -77,8 +77,10 @@ impl Model {
             Operation::Rename { from, to, condition } => {
                 let value = self.object(from)?;
                 self.check(to, &condition)?;
-                self.objects.remove(&from);
-                self.replace(to, Some(value));
+                if from != to {
+                    self.replace(from, None);
+                    self.replace(to, Some(value));
+                }
             }
             Operation::CreateUpload { upload } => {
                 self.uploads.insert(upload, BTreeMap::new());
