@@ -524,6 +524,38 @@ pub struct AbortTransactionResponse {
     #[prost(bool, tag = "2")]
     pub aborted: bool,
 }
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SavedOffset {
+    #[prost(string, tag = "1")]
+    pub topic: ::prost::alloc::string::String,
+    /// Distinguishes the topic from a later one with the same name.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub topic_id: ::prost::bytes::Bytes,
+    #[prost(uint32, tag = "3")]
+    pub partition: u32,
+    #[prost(int64, tag = "4")]
+    pub offset: i64,
+    /// The consumer's own text.
+    #[prost(string, tag = "5")]
+    pub metadata: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct RestoreOffsetsRequest {
+    #[prost(string, tag = "1")]
+    pub consumer_group: ::prost::alloc::string::String,
+    #[prost(message, repeated, tag = "2")]
+    pub offsets: ::prost::alloc::vec::Vec<SavedOffset>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RestoreOffsetsResponse {
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<
+        super::super::super::etcdserverpb::ResponseHeader,
+    >,
+    /// For each offset that was not set, a sentence with its topic and the reason.
+    #[prost(string, repeated, tag = "2")]
+    pub skipped: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
 /// Generated client implementations.
 pub mod streams_client {
     #![allow(
@@ -984,6 +1016,31 @@ pub mod streams_client {
                 .insert(GrpcMethod::new("synod.streams.v1.Streams", "AbortTransaction"));
             self.inner.unary(req, path, codec).await
         }
+        /// Sets the offsets of a group without members to those of a backup. Needs the same rights as a reset.
+        pub async fn restore_offsets(
+            &mut self,
+            request: impl tonic::IntoRequest<super::RestoreOffsetsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RestoreOffsetsResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/synod.streams.v1.Streams/RestoreOffsets",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("synod.streams.v1.Streams", "RestoreOffsets"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -1112,6 +1169,14 @@ pub mod streams_server {
             request: tonic::Request<super::AbortTransactionRequest>,
         ) -> std::result::Result<
             tonic::Response<super::AbortTransactionResponse>,
+            tonic::Status,
+        >;
+        /// Sets the offsets of a group without members to those of a backup. Needs the same rights as a reset.
+        async fn restore_offsets(
+            &self,
+            request: tonic::Request<super::RestoreOffsetsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RestoreOffsetsResponse>,
             tonic::Status,
         >;
     }
@@ -1849,6 +1914,51 @@ pub mod streams_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = AbortTransactionSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/synod.streams.v1.Streams/RestoreOffsets" => {
+                    #[allow(non_camel_case_types)]
+                    struct RestoreOffsetsSvc<T: Streams>(pub Arc<T>);
+                    impl<
+                        T: Streams,
+                    > tonic::server::UnaryService<super::RestoreOffsetsRequest>
+                    for RestoreOffsetsSvc<T> {
+                        type Response = super::RestoreOffsetsResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RestoreOffsetsRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Streams>::restore_offsets(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RestoreOffsetsSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

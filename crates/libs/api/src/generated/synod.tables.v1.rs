@@ -116,6 +116,61 @@ pub struct SplitResponse {
     #[prost(uint32, tag = "2")]
     pub groups: u32,
 }
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct BeginRestoreRequest {
+    #[prost(string, tag = "1")]
+    pub table: ::prost::alloc::string::String,
+    /// The record of the table in the backup, as in `docs/format/tables.md`.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub definition: ::prost::bytes::Bytes,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct BeginRestoreResponse {
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<
+        super::super::super::etcdserverpb::ResponseHeader,
+    >,
+    /// Distinguishes the new table from a later one with the same name.
+    #[prost(uint64, tag = "2")]
+    pub table_id: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RestoreItemsRequest {
+    #[prost(string, tag = "1")]
+    pub table: ::prost::alloc::string::String,
+    #[prost(uint64, tag = "2")]
+    pub table_id: u64,
+    /// In DynamoDB's JSON.
+    #[prost(string, repeated, tag = "3")]
+    pub items: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RestoreItemsResponse {
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<
+        super::super::super::etcdserverpb::ResponseHeader,
+    >,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FinishRestoreRequest {
+    #[prost(string, tag = "1")]
+    pub table: ::prost::alloc::string::String,
+    #[prost(uint64, tag = "2")]
+    pub table_id: u64,
+    /// As in `BeginRestoreRequest`.
+    #[prost(bytes = "bytes", tag = "3")]
+    pub definition: ::prost::bytes::Bytes,
+    /// What the catalog of the backup has beside that record, such as tags.
+    #[prost(bytes = "bytes", tag = "4")]
+    pub settings: ::prost::bytes::Bytes,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FinishRestoreResponse {
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<
+        super::super::super::etcdserverpb::ResponseHeader,
+    >,
+}
 /// Generated client implementations.
 pub mod tables_client {
     #![allow(
@@ -265,6 +320,81 @@ pub mod tables_client {
                 .insert(GrpcMethod::new("synod.tables.v1.Tables", "Split"));
             self.inner.unary(req, path, codec).await
         }
+        /// Creates a table of a backup, with its key and local indexes. Needs the rights to manage and to write the table.
+        pub async fn begin_restore(
+            &mut self,
+            request: impl tonic::IntoRequest<super::BeginRestoreRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::BeginRestoreResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/synod.tables.v1.Tables/BeginRestore",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("synod.tables.v1.Tables", "BeginRestore"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Puts items into that table, all or none. Needs the right to write the table.
+        pub async fn restore_items(
+            &mut self,
+            request: impl tonic::IntoRequest<super::RestoreItemsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RestoreItemsResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/synod.tables.v1.Tables/RestoreItems",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("synod.tables.v1.Tables", "RestoreItems"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Adds its global indexes, time to live and settings. Needs the right to manage the table.
+        pub async fn finish_restore(
+            &mut self,
+            request: impl tonic::IntoRequest<super::FinishRestoreRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::FinishRestoreResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/synod.tables.v1.Tables/FinishRestore",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("synod.tables.v1.Tables", "FinishRestore"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -297,6 +427,30 @@ pub mod tables_server {
             &self,
             request: tonic::Request<super::SplitRequest>,
         ) -> std::result::Result<tonic::Response<super::SplitResponse>, tonic::Status>;
+        /// Creates a table of a backup, with its key and local indexes. Needs the rights to manage and to write the table.
+        async fn begin_restore(
+            &self,
+            request: tonic::Request<super::BeginRestoreRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::BeginRestoreResponse>,
+            tonic::Status,
+        >;
+        /// Puts items into that table, all or none. Needs the right to write the table.
+        async fn restore_items(
+            &self,
+            request: tonic::Request<super::RestoreItemsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RestoreItemsResponse>,
+            tonic::Status,
+        >;
+        /// Adds its global indexes, time to live and settings. Needs the right to manage the table.
+        async fn finish_restore(
+            &self,
+            request: tonic::Request<super::FinishRestoreRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::FinishRestoreResponse>,
+            tonic::Status,
+        >;
     }
     /// The port of a team's key space refuses all calls.
     #[derive(Debug)]
@@ -489,6 +643,135 @@ pub mod tables_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = SplitSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/synod.tables.v1.Tables/BeginRestore" => {
+                    #[allow(non_camel_case_types)]
+                    struct BeginRestoreSvc<T: Tables>(pub Arc<T>);
+                    impl<T: Tables> tonic::server::UnaryService<super::BeginRestoreRequest>
+                    for BeginRestoreSvc<T> {
+                        type Response = super::BeginRestoreResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::BeginRestoreRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Tables>::begin_restore(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = BeginRestoreSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/synod.tables.v1.Tables/RestoreItems" => {
+                    #[allow(non_camel_case_types)]
+                    struct RestoreItemsSvc<T: Tables>(pub Arc<T>);
+                    impl<T: Tables> tonic::server::UnaryService<super::RestoreItemsRequest>
+                    for RestoreItemsSvc<T> {
+                        type Response = super::RestoreItemsResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RestoreItemsRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Tables>::restore_items(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RestoreItemsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/synod.tables.v1.Tables/FinishRestore" => {
+                    #[allow(non_camel_case_types)]
+                    struct FinishRestoreSvc<T: Tables>(pub Arc<T>);
+                    impl<T: Tables> tonic::server::UnaryService<super::FinishRestoreRequest>
+                    for FinishRestoreSvc<T> {
+                        type Response = super::FinishRestoreResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::FinishRestoreRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Tables>::finish_restore(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = FinishRestoreSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -47,6 +47,25 @@ pub struct AclEntry {
     #[prost(string, tag = "3")]
     pub id: ::prost::alloc::string::String,
 }
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct RestoreZnodesRequest {
+    /// A parent comes before its children.
+    #[prost(message, repeated, tag = "1")]
+    pub znodes: ::prost::alloc::vec::Vec<Znode>,
+    /// Also replace the data and ACLs of existing znodes, unless they are ephemeral.
+    #[prost(bool, tag = "2")]
+    pub overwrite: bool,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RestoreZnodesResponse {
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<
+        super::super::super::etcdserverpb::ResponseHeader,
+    >,
+    /// The number of existing znodes that have kept their data and ACLs.
+    #[prost(uint64, tag = "2")]
+    pub skipped: u64,
+}
 /// Generated client implementations.
 pub mod tree_client {
     #![allow(
@@ -148,6 +167,31 @@ pub mod tree_client {
             req.extensions_mut().insert(GrpcMethod::new("synod.tree.v1.Tree", "Import"));
             self.inner.unary(req, path, codec).await
         }
+        /// Creates the absent znodes of a backup. Existing ones skip the sequence numbers that the backup has used.
+        pub async fn restore_znodes(
+            &mut self,
+            request: impl tonic::IntoRequest<super::RestoreZnodesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RestoreZnodesResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/synod.tree.v1.Tree/RestoreZnodes",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("synod.tree.v1.Tree", "RestoreZnodes"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -168,6 +212,14 @@ pub mod tree_server {
             &self,
             request: tonic::Request<super::ImportRequest>,
         ) -> std::result::Result<tonic::Response<super::ImportResponse>, tonic::Status>;
+        /// Creates the absent znodes of a backup. Existing ones skip the sequence numbers that the backup has used.
+        async fn restore_znodes(
+            &self,
+            request: tonic::Request<super::RestoreZnodesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RestoreZnodesResponse>,
+            tonic::Status,
+        >;
     }
     #[derive(Debug)]
     pub struct TreeServer<T> {
@@ -273,6 +325,49 @@ pub mod tree_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ImportSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/synod.tree.v1.Tree/RestoreZnodes" => {
+                    #[allow(non_camel_case_types)]
+                    struct RestoreZnodesSvc<T: Tree>(pub Arc<T>);
+                    impl<T: Tree> tonic::server::UnaryService<super::RestoreZnodesRequest>
+                    for RestoreZnodesSvc<T> {
+                        type Response = super::RestoreZnodesResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RestoreZnodesRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Tree>::restore_znodes(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RestoreZnodesSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

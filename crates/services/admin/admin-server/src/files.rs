@@ -21,7 +21,7 @@ use synod_etcd_server::errors::failure;
 use synod_etcd_server::extension::{Call, ServiceBase};
 use synod_files_server::limits::{PAGE_RESULTS_MAX, PARTS_MAX};
 use synod_files_server::{
-    Action, Algorithm, ChecksumType, CompletedPart, Completion, Conditions, Deletion, Etags,
+    Action, Algorithm, ChecksumType, CompletedPart, Completion, Conditions, Deletion, Error, Etags,
     ListRequest, Listed, Name, Problems, PutOptions, Refusal, Undeleted,
 };
 use tonic::{Request, Response, Status, Streaming};
@@ -62,6 +62,35 @@ async fn until_closing<T>(
         result = work => result,
         () = call.closing.clone().signal() => Err(stopping()),
     }
+}
+
+/// The error for a bucket with objects. It advises deleting them only if the caller can then delete the bucket:
+/// `synod files rm --recursive --bucket` follows that advice.
+async fn not_empty(call: &Call, files: &synod_files_server::Files, name: &str) -> Status {
+    match files.bucket(&call.access, name).await {
+        Ok(bucket) if bucket.settings.is_versioned() => return errors::keeps_versions(),
+        Ok(_) => {}
+        Err(error) => return status_of(error),
+    }
+    match files.require_to_empty_bucket(&call.access, name).await {
+        Ok(()) => status_of(Refusal::BucketNotEmpty),
+        Err(error) => {
+            errors::explained("the bucket has objects that the user may not delete", error)
+        }
+    }
+}
+
+/// Refuses several deletions as a whole, because a response cannot report both a count and a refusal.
+async fn require_to_delete(
+    call: &Call,
+    files: &synod_files_server::Files,
+    deletions: &[Deletion],
+) -> Result<(), Status> {
+    let Err(error) = files.require_to_delete(&call.access, deletions).await else { return Ok(()) };
+    Err(match files.refused_names(&call.access, deletions) {
+        Some(names) => errors::explained(&format!("cannot delete {}", names.escape_debug()), error),
+        None => status_of(error),
+    })
 }
 
 #[tonic::async_trait]
@@ -153,8 +182,13 @@ impl pb::files_server::Files for Files {
         request: Request<pb::DeleteBucketRequest>,
     ) -> Result<Response<pb::DeleteBucketResponse>, Status> {
         let (call, files, pb::DeleteBucketRequest { bucket }) = self.admit(request).await?;
-        files.delete_bucket(&call.access, &bucket).await.map_err(status_of)?;
-        Ok(Response::new(pb::DeleteBucketResponse { header: header(&call) }))
+        match files.delete_bucket(&call.access, &bucket).await {
+            Ok(()) => Ok(Response::new(pb::DeleteBucketResponse { header: header(&call) })),
+            Err(Error::Refused(Refusal::BucketNotEmpty)) => {
+                Err(not_empty(&call, files, &bucket).await)
+            }
+            Err(error) => Err(status_of(error)),
+        }
     }
 
     async fn change_bucket(
@@ -225,7 +259,11 @@ impl pb::files_server::Files for Files {
                 .map(|name| Deletion { conditions: exists.clone(), ..Deletion::of(name) })
         };
         let objects = keys.into_iter().map(object).collect::<Result<Vec<_>, _>>();
-        let results = files.delete_many(&call.access, &objects.map_err(status_of)?).await;
+        let objects = objects.map_err(status_of)?;
+        if objects.len() > 1 {
+            require_to_delete(&call, files, &objects).await?;
+        }
+        let results = files.delete_many(&call.access, &objects).await;
         let deleted = errors::count_deleted(&results)?;
         Ok(Response::new(pb::DeleteResponse { header: header(&call), deleted }))
     }

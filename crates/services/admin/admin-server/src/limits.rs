@@ -202,3 +202,13 @@ pub(crate) const BUCKETS_IN_METRICS_MAX: usize = 500;
 
 /// The messages of one commit: twice what a poll of Java's consumer returns. Each may lock a partition.
 pub(crate) const COMMIT_MESSAGES_MAX: usize = 1000;
+
+/// The settings of a restored table, in bytes: twice what the longest tags take as JSON.
+pub(crate) const RESTORED_SETTINGS_BYTES_MAX: usize = 256 << 10;
+
+/// The items of one request of a restore. Clients' writes wait behind their entry.
+pub(crate) const RESTORED_ITEMS_MAX: usize = 1000;
+
+/// The size from which on an entry takes no further restored znodes. It also has the data of existing ones, so it can be larger
+/// than its request.
+pub(crate) const RESTORED_ZNODES_BYTES_MAX: usize = 512 << 10;

@@ -1,5 +1,5 @@
 //! Synod's own Streams service: shows topics, messages, consumer groups and transactions, creates and deletes topics and feeds, resets
-//! offsets, and aborts transactions.
+//! and restores offsets, and aborts transactions.
 
 mod consumption;
 mod extents;
@@ -10,6 +10,7 @@ mod metrics;
 mod monitor;
 mod progress;
 mod reset;
+mod restore;
 mod running;
 mod sampler;
 mod transactions;
@@ -248,6 +249,17 @@ impl pb::streams_server::Streams for Streams {
         let changes =
             reset::reset(self.monitor_for(&call, need).await?, &call.access, request).await?;
         Ok(Response::new(pb::ResetConsumerGroupResponse { header: header_of(&call), changes }))
+    }
+
+    async fn restore_offsets(
+        &self,
+        request: Request<pb::RestoreOffsetsRequest>,
+    ) -> Result<Response<pb::RestoreOffsetsResponse>, Status> {
+        let (call, request) = self.0.admit(request)?;
+        let need = Need::consumer_group(&request.consumer_group, GroupUse::Use);
+        let monitor = self.monitor_for(&call, need).await?;
+        let skipped = restore::restore(monitor, &call.access, request).await?;
+        Ok(Response::new(pb::RestoreOffsetsResponse { header: header_of(&call), skipped }))
     }
 
     async fn read_messages(

@@ -1,5 +1,7 @@
 //! Synod's own Tables service, and tables as a service of a node.
 
+mod restore;
+
 use crate::files::not_here;
 use crate::limits::{EXAMINED_TABLES_MAX, SAMPLED_ITEMS_MAX};
 use crate::monitoring::{ServiceReport, service_rules};
@@ -81,6 +83,8 @@ pub(crate) fn status_of(error: impl Into<Error>) -> Status {
     let code = match error {
         Error::Invalid(_) => Code::InvalidArgument,
         Error::NotFound(_) => Code::NotFound,
+        Error::InUse(_) => Code::AlreadyExists,
+        Error::Limit(_) => Code::FailedPrecondition,
         Error::Denied(_) => Code::PermissionDenied,
         Error::DiskFull | Error::Overloaded => Code::ResourceExhausted,
         Error::Fatal(_) => Code::Internal,
@@ -150,6 +154,39 @@ impl pb::tables_server::Tables for Service {
             header: Some(header::without_revision(&call)),
             groups,
         }))
+    }
+
+    async fn begin_restore(
+        &self,
+        request: Request<pb::BeginRestoreRequest>,
+    ) -> Result<Response<pb::BeginRestoreResponse>, Status> {
+        let (call, request) = self.0.admit(request)?;
+        let tables = logged_in(&call, self.1.as_ref()).await?;
+        let table_id = restore::begin(tables, &call.access, request).await.map_err(status_of)?;
+        let header = Some(header::without_revision(&call));
+        Ok(Response::new(pb::BeginRestoreResponse { header, table_id }))
+    }
+
+    async fn restore_items(
+        &self,
+        request: Request<pb::RestoreItemsRequest>,
+    ) -> Result<Response<pb::RestoreItemsResponse>, Status> {
+        let (call, request) = self.0.admit(request)?;
+        let tables = logged_in(&call, self.1.as_ref()).await?;
+        restore::put_items(tables, &call.access, request).await.map_err(status_of)?;
+        let header = Some(header::without_revision(&call));
+        Ok(Response::new(pb::RestoreItemsResponse { header }))
+    }
+
+    async fn finish_restore(
+        &self,
+        request: Request<pb::FinishRestoreRequest>,
+    ) -> Result<Response<pb::FinishRestoreResponse>, Status> {
+        let (call, request) = self.0.admit(request)?;
+        let tables = logged_in(&call, self.1.as_ref()).await?;
+        restore::finish(tables, &call.access, request).await.map_err(status_of)?;
+        let header = Some(header::without_revision(&call));
+        Ok(Response::new(pb::FinishRestoreResponse { header }))
     }
 }
 

@@ -1,11 +1,13 @@
-//! Synod's own Tree service: takes over the znodes of a ZooKeeper.
+//! Synod's own Tree service: takes over the znodes of a ZooKeeper, or of a backup.
+
+mod restore;
 
 use crate::errors::invalid_znode;
 use bytes::Bytes;
 use synod_api::synod::tree::v1 as pb;
 use synod_etcd_server::errors::failure;
-use synod_etcd_server::extension::{ServiceBase, header};
-use synod_mvcc::{Command, Reply};
+use synod_etcd_server::extension::{Call, ServiceBase, header};
+use synod_mvcc::{Command, Reply, Revision};
 use synod_znodes::{AclEntry, Import, Znode};
 use tonic::{Request, Response, Status};
 
@@ -20,23 +22,49 @@ impl pb::tree_server::Tree for Tree {
     ) -> Result<Response<pb::ImportResponse>, Status> {
         let (call, request) = self.0.admit(request)?;
         call.require_root().await?;
-        let time_ms = call.access.environment().clock.now_ms().cast_signed();
-        let founded = call.access.found_tree(time_ms).await.map_err(failure)?;
-        founded.map_err(|reason| invalid_znode(&reason.to_string()))?;
-        let paths: Vec<String> = request.znodes.iter().map(|znode| znode.path.clone()).collect();
-        let imports = Command::ImportTree(request.znodes.into_iter().map(import).collect());
-        let applied = call.access.propose(&imports).await.map_err(failure)?;
-        let refused = match applied.result {
-            Ok(Reply::Tree(answers)) => answers.into_iter().find_map(|answer| answer.result.err()),
-            Ok(_) => return Err(invalid_znode("the import had an unexpected reply")),
-            Err(refusal) => return Err(invalid_znode(&refusal.to_string())),
-        };
-        if let Some(refused) = refused {
-            return Err(invalid_znode(&format!("{}: {}", paths[refused.at], refused.reason)));
-        }
-        let header = Some(header::at(&call, applied.revision));
+        found_tree(&call).await?;
+        let revision = propose(&call, request.znodes.into_iter().map(import).collect()).await?;
+        let header = Some(header::at(&call, revision));
         Ok(Response::new(pb::ImportResponse { header }))
     }
+
+    async fn restore_znodes(
+        &self,
+        request: Request<pb::RestoreZnodesRequest>,
+    ) -> Result<Response<pb::RestoreZnodesResponse>, Status> {
+        let (call, request) = self.0.admit(request)?;
+        call.require_root().await?;
+        found_tree(&call).await?;
+        let skipped = restore::restore(&call, request).await?;
+        let header = Some(header::without_revision(&call));
+        Ok(Response::new(pb::RestoreZnodesResponse { header, skipped }))
+    }
+}
+
+/// Creates the tree, unless the cluster has one.
+async fn found_tree(call: &Call) -> Result<(), Status> {
+    let founded = call.access.found_tree(now_ms(call)).await.map_err(failure)?;
+    founded.map_err(|reason| invalid_znode(&reason.to_string()))
+}
+
+fn now_ms(call: &Call) -> i64 {
+    call.access.environment().clock.now_ms().cast_signed()
+}
+
+/// Writes all znodes or none.
+async fn propose(call: &Call, imports: Vec<Import>) -> Result<Revision, Status> {
+    let paths: Vec<String> = imports.iter().map(|import| import.path.clone()).collect();
+    let command = Command::ImportTree(imports.into_iter().collect());
+    let applied = call.access.propose(&command).await.map_err(failure)?;
+    let refused = match applied.result {
+        Ok(Reply::Tree(answers)) => answers.into_iter().find_map(|answer| answer.result.err()),
+        Ok(_) => return Err(invalid_znode("the import had an unexpected reply")),
+        Err(refusal) => return Err(invalid_znode(&refusal.to_string())),
+    };
+    if let Some(refused) = refused {
+        return Err(invalid_znode(&format!("{}: {}", paths[refused.at], refused.reason)));
+    }
+    Ok(applied.revision)
 }
 
 fn import(znode: pb::Znode) -> Import {

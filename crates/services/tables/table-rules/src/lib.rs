@@ -31,6 +31,7 @@ pub mod layout;
 pub mod limits;
 mod moves;
 mod query;
+pub mod restore;
 mod rows;
 mod schema;
 mod survey;

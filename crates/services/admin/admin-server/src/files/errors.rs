@@ -1,6 +1,7 @@
 //! The errors of the Files service.
 
 use synod_access::{Failure, Refused};
+use synod_auth::Denied;
 use synod_etcd_server::errors::failure;
 use synod_files_server::{Error, Refusal};
 use synod_frontend::grpc::status;
@@ -65,6 +66,25 @@ pub(super) fn count_deleted<T>(results: &[Result<T, Error>]) -> Result<u64, Stat
     let first = status_of(error.clone());
     let is_unchanged = results.iter().all(|result| result.as_ref().is_err_and(is_certain));
     Err(status(first.code(), first.message(), is_unchanged))
+}
+
+/// Says what a missing right has prevented. Other errors stay as they are.
+pub(super) fn explained(what: &str, error: Error) -> Status {
+    let is_denial = match error {
+        Error::Denied(reason) => reason == Denied::NotPermitted,
+        Error::Refused(refusal) => refusal.is_denial(),
+        _ => false,
+    };
+    if !is_denial {
+        return status_of(error);
+    }
+    status(Code::PermissionDenied, &format!("synod: {what}: {error}"), true)
+}
+
+pub(super) fn keeps_versions() -> Status {
+    let text = "synod: the bucket has objects, and its versioning would keep them as old versions: delete all \
+                versions first, by their ids or with a lifecycle rule";
+    status(Code::FailedPrecondition, text, true)
 }
 
 /// Files belong to the cluster, not to the key space of a team.

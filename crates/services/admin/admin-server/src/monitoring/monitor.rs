@@ -367,6 +367,7 @@ impl Shared {
             groups,
             backups: self.node.backup_records()?,
             is_restore_pending: self.files.is_restore_pending().unwrap_or(false),
+            has_buckets: self.files.has_buckets().unwrap_or(false),
             chunks,
             copies: self.node.copies()?,
             committed: BTreeMap::new(),

@@ -20,6 +20,7 @@ pub(super) struct Observation {
     /// The newest first.
     pub(super) backups: Vec<BackupRecord>,
     pub(super) is_restore_pending: bool,
+    pub(super) has_buckets: bool,
     /// `None` if there are no chunks.
     pub(super) chunks: Option<ChunkLayout>,
     pub(super) copies: Copies,

@@ -46,11 +46,7 @@ pub(super) async fn reset(
     needs.extend(targets.iter().map(|it| Need::topic(&it.topic.name, TopicUse::Read)));
     needs.dedup();
     user.require_all(&needs).await.map_err(failure)?;
-    if record.as_ref().is_some_and(|it| !it.members.is_empty()) {
-        let text = "synod: the consumer group has members, which would overwrite the new offsets: \
-                    stop its consumers, and wait until `synod consumer-group describe` shows it as Empty";
-        return Err(status(Code::FailedPrecondition, text, true));
-    }
+    check_no_members(record.as_ref())?;
     let new_offsets = locate(&monitor.hosts, &targets, to).await?;
     let changes = || targets.iter().zip(new_offsets.iter().copied());
     if !request.dry_run {
@@ -72,11 +68,25 @@ pub(super) async fn reset(
     Ok(changes().map(change).collect())
 }
 
-fn checked_place(request: &pb::ResetConsumerGroupRequest) -> Result<Place, Status> {
-    if !groups::is_valid_name(&request.consumer_group) {
+pub(super) fn check_no_members(record: Option<&Record>) -> Result<(), Status> {
+    if record.is_some_and(|record| !record.members.is_empty()) {
+        let text = "synod: the consumer group has members, which would overwrite the new offsets: \
+                    stop its consumers, and wait until `synod consumer-group describe` shows it as Empty";
+        return Err(status(Code::FailedPrecondition, text, true));
+    }
+    Ok(())
+}
+
+pub(super) fn check_name(group: &str) -> Result<(), Status> {
+    if !groups::is_valid_name(group) {
         let text = format!("the name of a consumer group has at most {NAME_BYTES_MAX} bytes");
         return Err(invalid(&text));
     }
+    Ok(())
+}
+
+fn checked_place(request: &pb::ResetConsumerGroupRequest) -> Result<Place, Status> {
+    check_name(&request.consumer_group)?;
     if request.topic.is_empty() && !request.partitions.is_empty() {
         return Err(invalid("the request names partitions, but not their topic"));
     }
@@ -91,7 +101,7 @@ fn no_offsets() -> Status {
 }
 
 /// The group and its offsets, with every commit that was acknowledged before this call.
-async fn read_group(
+pub(super) async fn read_group(
     monitor: &StreamsMonitor,
     group: &str,
 ) -> Result<(Option<Record>, Vec<Offset>), Failure> {
@@ -163,7 +173,7 @@ async fn locate(hosts: &Hosts, targets: &[Target], place: Place) -> Result<Vec<i
     targets.iter().map(nearest).collect()
 }
 
-async fn write(
+pub(super) async fn write(
     user: &Access,
     needs: &[Need],
     group: &str,

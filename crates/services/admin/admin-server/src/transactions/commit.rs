@@ -1,6 +1,6 @@
 //! Carries out commits, and says what became of them.
 
-use super::errors::{aborted, certain, denied, id_taken, of_file, unknown};
+use super::errors::{aborted, certain, denied, id_taken, of_file, unknown, without_space};
 use super::plan::{Plan, id_of};
 use super::{Client, Transactions};
 use crate::files::errors::not_here;
@@ -12,7 +12,7 @@ use synod_consensus::GroupId;
 use synod_etcd_server::errors::failure;
 use synod_etcd_server::extension::{grant, header};
 use synod_mvcc::{Author, LeaseId, Part, Refusal, Revision};
-use synod_transaction::{CommitId, Outcome, Reason};
+use synod_transaction::{CommitId, Outcome, Reason, Rejection};
 use tonic::{Code, Status};
 
 impl Client {
@@ -118,6 +118,10 @@ impl Client {
                     if shares[of_streams..].iter().any(|it| it.access.group() == group) =>
                 {
                     return Err(super::streams::aborted(plan, reason));
+                }
+                Ok(Outcome::Aborted(group, Reason::Rejected(Rejection::DiskFull))) => {
+                    let (name, _) = named(group);
+                    return Err(without_space(name, &self.call.access.as_node().in_group(group)));
                 }
                 Ok(Outcome::Aborted(group, reason)) => {
                     let (name, share) = named(group);

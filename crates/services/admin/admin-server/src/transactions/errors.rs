@@ -110,7 +110,11 @@ pub(super) fn acl_forbids(key: &Bytes) -> Status {
 
 /// Why a group did not take `part`, or could not be read. `name` is `None` for files.
 pub(super) fn aborted(name: Option<&str>, part: &Part, reason: Reason) -> Status {
-    aborted_in(&name.map_or_else(|| "the group of files".to_owned(), place), part, reason)
+    aborted_in(&place_or_files(name), part, reason)
+}
+
+fn place_or_files(name: Option<&str>) -> String {
+    name.map_or_else(|| "the group of files".to_owned(), place)
 }
 
 pub(super) fn aborted_in(place: &str, part: &Part, reason: Reason) -> Status {
@@ -149,10 +153,27 @@ pub(super) fn aborted_in(place: &str, part: &Part, reason: Reason) -> Status {
         ),
         Reason::Rejected(Rejection::DiskFull) => (
             Code::ResourceExhausted,
-            "its quota is used up: delete keys and compact, or raise the quota".into(),
+            "a member's disk is nearly full, or its quota is used up: `synod cluster health` says which".into(),
         ),
     };
     refused(code, &format!("{place}: {why}"))
+}
+
+/// Why a group takes no new data, as far as this node can tell. `node` is the node's own access to that group.
+pub(super) fn without_space(name: Option<&str>, node: &Access) -> Status {
+    let has_replica = node.revision().is_ok();
+    if !has_replica {
+        return aborted(name, &Part::default(), Reason::Rejected(Rejection::DiskFull));
+    }
+    let why = if node.status().is_over_quota {
+        "its quota is used up: delete keys and compact, or raise the quota"
+    } else if name.is_none() {
+        "a member's disk is nearly full, and a commit stores records even for a deletion: delete files with \
+         `synod files rm` or through S3, or add space"
+    } else {
+        "a member's disk is nearly full: delete data, or add space. `synod cluster health` names the member"
+    };
+    refused(Code::ResourceExhausted, &format!("{}: {why}", place_or_files(name)))
 }
 
 fn znode(key: &Bytes, reason: synod_znodes::Refusal) -> Status {

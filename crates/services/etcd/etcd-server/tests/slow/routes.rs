@@ -247,14 +247,18 @@ const ROUTES: &[Route] = &[
     ("synod.streams.v1.Streams/ReadMessages", &[("topic", "none")], RootReads),
     // The audit log has only its refusals, as for a commit of offsets.
     ("synod.streams.v1.Streams/ResetConsumerGroup", &[("consumer_group", "none")], RootReads),
+    ("synod.streams.v1.Streams/RestoreOffsets", &[("consumer_group", "none")], RootReads),
     // `routes/transactions.rs` has the rights in the key spaces of teams.
     (
         "synod.transactions.v1.Transactions/Authenticate",
         &[("name", "reader"), ("password", "reader")],
         Nothing,
     ),
+    ("synod.tables.v1.Tables/BeginRestore", &[("table", "none")], Login),
     ("synod.tables.v1.Tables/Describe", &[("table", "none")], Login),
+    ("synod.tables.v1.Tables/FinishRestore", &[("table", "none")], Login),
     ("synod.tables.v1.Tables/List", &[], Login),
+    ("synod.tables.v1.Tables/RestoreItems", &[("table", "none")], Login),
     ("synod.tables.v1.Tables/Split", &[("table", "none")], Login),
     ("synod.transactions.v1.Transactions/Commit", &[], Login),
     ("synod.transactions.v1.Transactions/Commit", &[("conditions.compare.key", "k")], Read),
@@ -264,6 +268,7 @@ const ROUTES: &[Route] = &[
     ("synod.transactions.v1.Transactions/Outcome", &[("id", "k")], Both),
     ("synod.transactions.v1.Transactions/Read", &[("keys.key", "k")], Read),
     ("synod.tree.v1.Tree/Import", &[], Root),
+    ("synod.tree.v1.Tree/RestoreZnodes", &[], Root),
     ("v3electionpb.Election/Campaign", &[("name", "k"), ("lease", "7")], Both),
     ("v3electionpb.Election/Leader", &[("name", "k")], Read),
     ("v3electionpb.Election/Observe", &[("name", "k")], Read),

@@ -19,7 +19,7 @@ pub(super) fn chunks(cluster: &Observation) -> Vec<Finding> {
         Finding::new("files-degraded", "", text).remedy(remedy, &["files", "check"])
     });
     // A small disk is below the default reserve from the start, which matters only to those who store files.
-    let has_files = members(|chunks| chunks.stored > 0).is_some();
+    let has_files = cluster.has_buckets || members(|chunks| chunks.stored > 0).is_some();
     let full = members(|chunks| chunks.is_full).filter(|_| has_files).map(|members| {
         let text = format!("No space for files is left above the reserve on {members}.");
         let remedy = "Delete files, or add disks or members.";

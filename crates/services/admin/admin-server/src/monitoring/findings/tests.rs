@@ -39,6 +39,7 @@ pub(super) fn healthy() -> Observation {
         groups,
         backups: vec![],
         is_restore_pending: false,
+        has_buckets: false,
         chunks: None,
         copies: Copies::Three,
         committed: [].into(),
@@ -427,6 +428,16 @@ fn alarms_and_closed_ports_name_their_key_space() {
         "port-closed: The port of key space orders is closed: n5 cannot listen. [keyspace list]",
     ];
     assert_eq!(cluster.lines(), expected);
+}
+
+#[test]
+fn the_reserve_for_files_matters_from_the_first_bucket_on() {
+    let mut cluster = healthy();
+    cluster.has_buckets = true;
+    assert_eq!(cluster.lines(), [""; 0]);
+    cluster.state(1).chunks.is_full = true;
+    let expected = "files-full: No space for files is left above the reserve on n1. [files status]";
+    assert_eq!(cluster.lines(), [expected]);
 }
 
 #[test]
