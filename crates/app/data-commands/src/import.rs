@@ -1,7 +1,7 @@
 //! `synod import`.
 
 mod etcd;
-mod zookeeper;
+pub(crate) mod zookeeper;
 
 use clap::Subcommand;
 use synod_cli::Global;

@@ -6,12 +6,15 @@ mod files;
 mod files_offline;
 mod files_online;
 mod files_survey;
+mod group;
 mod key_space;
 mod keys;
 mod part;
 mod secrets;
 mod services;
+mod table;
 mod topic;
+mod znodes;
 
 use super::{lacks, origin, refused, saved};
 use crate::backup::location::{Location, StoreFlags};
@@ -78,10 +81,14 @@ can cut a commit over several key spaces in half.
   synod backup restore /mnt/backups --keyspace orders
   synod backup restore /mnt/backups --keyspace orders --as orders-copy --port 4002
 
-Keys, objects or a topic are restored into the running cluster, too, under their name or another:
+Keys, objects, a topic, a table, znodes or the offsets of a consumer group are restored into the
+running cluster, too, under their name or another:
   synod backup restore s3://offsite/synod --at 2h --prefix config/ --as old-config/
   synod backup restore s3://offsite/synod --at 2h --files --only photos/ann/ --as rescued/ann/
   synod backup restore s3://offsite/synod --at 2026-12-31T09:00:00Z --topic orders --as old-orders
+  synod backup restore s3://offsite/synod --at 2h --table carts --as old-carts
+  synod backup restore s3://offsite/synod --at 2h --znodes /app/config --overwrite
+  synod backup restore s3://offsite/synod --at 2h --group billing
 
 The source can also be a snapshot of an etcd, or the data directory of a stopped member, also after
 a crash. Of several members, use the one that led last. If nothing wrote to the etcd afterwards,
@@ -111,7 +118,7 @@ const OF_NEW_CLUSTER: [&str; 14] = [
     "key_secret_file",
 ];
 
-/// The flags that have no meaning for a prefix or a topic, besides those.
+/// The flags that have no meaning for a prefix, a topic, a table, znodes or a consumer group, besides those.
 const OF_OTHER_PARTS: [&str; 6] = [
     "files",
     "port",
@@ -123,7 +130,8 @@ const OF_OTHER_PARTS: [&str; 6] = [
 
 /// Arguments of the command. Flags have the names that `synod start` and `etcdutl` give them.
 #[derive(Args, Clone, Debug)]
-#[command(group(ArgGroup::new("renamed").args(["keyspace", "only", "prefix", "topic"])))]
+#[command(group(ArgGroup::new("renamed").args(["keyspace", "only", "prefix", "topic", "table", "znodes", "group"])))]
+#[command(group(ArgGroup::new("replaceable").args(["prefix", "znodes"])))]
 pub struct Restore {
     /// s3://BUCKET/PREFIX, the directory of `synod backup create`, the file of an etcd's `etcdctl snapshot save`, or the data
     /// directory of a stopped etcd
@@ -142,18 +150,27 @@ pub struct Restore {
     #[arg(long, value_name = "PREFIX", conflicts_with_all = OF_NEW_CLUSTER, conflicts_with_all = OF_OTHER_PARTS)]
     prefix: Option<String>,
     /// With --prefix: take the keys from this key space. They go to the one whose port --endpoints are
-    #[arg(long, value_name = "NAME", requires = "prefix", conflicts_with_all = OF_NEW_CLUSTER, conflicts_with_all = ["keyspace", "files", "topic"])]
+    #[arg(long, value_name = "NAME", requires = "prefix", conflicts_with_all = OF_NEW_CLUSTER, conflicts_with_all = ["keyspace", "files", "topic", "table", "znodes", "group"])]
     from_keyspace: Option<String>,
-    /// With --prefix: also replace the keys that exist
-    #[arg(long, requires = "prefix", conflicts_with_all = OF_NEW_CLUSTER, conflicts_with_all = ["keyspace", "files", "topic"])]
+    /// With --prefix or --znodes: also replace the keys or znodes that exist
+    #[arg(long, requires = "replaceable", conflicts_with_all = OF_NEW_CLUSTER, conflicts_with_all = ["keyspace", "files", "topic", "table", "group"])]
     overwrite: bool,
     /// Restore only this topic, into the running cluster
     #[arg(long, value_name = "NAME", conflicts_with_all = OF_NEW_CLUSTER, conflicts_with_all = OF_OTHER_PARTS)]
     topic: Option<String>,
+    /// Restore only this table, into the running cluster
+    #[arg(long, value_name = "NAME", conflicts_with_all = OF_NEW_CLUSTER, conflicts_with_all = OF_OTHER_PARTS)]
+    table: Option<String>,
+    /// Restore only the absent znodes at and below this path, into the running cluster
+    #[arg(long, value_name = "PATH", value_parser = znodes::parse_path, conflicts_with_all = OF_NEW_CLUSTER, conflicts_with_all = OF_OTHER_PARTS)]
+    znodes: Option<String>,
+    /// Restore only the offsets of this consumer group, into the running cluster
+    #[arg(long, value_name = "NAME", conflicts_with_all = OF_NEW_CLUSTER, conflicts_with_all = OF_OTHER_PARTS)]
+    group: Option<String>,
     /// Restore only this key space, into the running cluster
     #[arg(long, value_name = "NAME", conflicts_with_all = OF_NEW_CLUSTER)]
     keyspace: Option<String>,
-    /// Name of the restored key space, topic, prefix, or BUCKET[/PREFIX] [default: the one that it had]
+    /// Name of the restored key space, topic, table, consumer group, prefix, path, or BUCKET[/PREFIX] [default: the one that it had]
     #[arg(long = "as", value_name = "NAME", requires = "renamed", conflicts_with_all = OF_NEW_CLUSTER)]
     new_name: Option<String>,
     /// Port of the restored key space [default: the one that it had]
@@ -231,11 +248,14 @@ impl Restore {
         global: &Global,
         services: &[&'static Service],
     ) -> Result<Report, Problem> {
-        match (&self.keyspace, &self.prefix, &self.topic) {
-            (_, Some(prefix), _) => self.restore_keys(prefix, global).await,
-            (_, _, Some(topic)) => self.restore_topic(topic, global).await,
-            (Some(name), ..) => self.restore_key_space(name, global).await,
-            _ if self.files => self.restore_files(global).await,
+        match &self {
+            Self { prefix: Some(prefix), .. } => self.restore_keys(prefix, global).await,
+            Self { topic: Some(name), .. } => self.restore_topic(name, global).await,
+            Self { table: Some(name), .. } => self.restore_table(name, global).await,
+            Self { znodes: Some(path), .. } => self.restore_znodes(path, global).await,
+            Self { group: Some(name), .. } => self.restore_group(name, global).await,
+            Self { keyspace: Some(name), .. } => self.restore_key_space(name, global).await,
+            Self { files: true, .. } => self.restore_files(global).await,
             _ => self.restore_cluster(global, services).await,
         }
     }

@@ -2,7 +2,7 @@
 
 use super::Restore;
 use super::key_space::part_of;
-use super::part::{LocalCopy, counts, unreadable};
+use super::part::{LocalCopy, counts, interrupted, unreadable};
 use bytes::Bytes;
 use synod_api::etcdserverpb::compare::{CompareTarget, TargetUnion};
 use synod_api::etcdserverpb::kv_client::KvClient;
@@ -65,19 +65,22 @@ impl Restore {
                 })
                 .count() as u64;
             let count = keys.len() as u64;
-            let written = self.put_all(&cluster, keys).await.map_err(|problem| match restored {
-                0 => problem,
-                _ => Problem::Incomplete(format!(
-                    "{restored} keys are restored, but not all: {}. The same command continues",
-                    problem.reason()
-                )),
-            })?;
+            let written = self
+                .put_all(&cluster, keys)
+                .await
+                .map_err(|problem| interrupted(problem, restored, "keys"))?;
             (restored, existing) = (restored + written, existing + count - written);
         }
         if restored + existing + left_out == 0 {
             return Err(Problem::Refused(format!(
                 "the backup {} has no key that begins with {prefix:?}: check the prefix, or choose an older one with --at",
                 backup.name()
+            )));
+        }
+        if restored + existing == 0 {
+            return Err(Problem::Refused(format!(
+                "all {left_out} keys that begin with {prefix:?} are znodes or had a lease. Restore znodes with --znodes PATH; \
+                 a key with a lease comes back only when its owner writes it again"
             )));
         }
         if existing > 0 {
@@ -87,7 +90,7 @@ impl Restore {
         }
         if left_out > 0 {
             eprintln!(
-                "{left_out} keys are left out, because they had a lease or are znodes. --as copies the data of znodes to ordinary keys"
+                "{left_out} keys are left out, because they had a lease or are znodes. --znodes restores znodes"
             );
         }
         Ok(counts(&backup, [("restored", restored), ("skipped", existing + left_out)]))

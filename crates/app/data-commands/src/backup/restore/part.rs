@@ -1,15 +1,24 @@
-//! What the restores of a prefix and of a topic share.
+//! What the restores of a prefix, a topic, a table, znodes and a consumer group share.
 
 use super::not_restored;
 use serde_json::json;
 use std::fmt::Display;
 use synod_backup::{Backup, Part};
+use synod_cli::connection::Cluster;
 use synod_cli::output::Report;
 use synod_cli::problem::Problem;
+use synod_client::{Call, Kind, UserChannel};
 use synod_consensus::LogIndex;
-use synod_mvcc::SnapshotState;
+use synod_mvcc::{KeyRange, KeyValue, Range, Reader, SnapshotState};
 use synod_node::{DetachedState, RestoredState};
 use tempfile::TempDir;
+use tonic::{Code, Response, Status};
+
+/// The items, znodes or offsets of one request. Clients' writes wait behind its entry, for about a millisecond.
+const BATCH_ELEMENTS_MAX: usize = 256;
+
+/// The size of a request with several of them: less than any member accepts.
+const BATCH_BYTES_MAX: usize = 128 << 10;
 
 /// Some records of a group in a temporary directory. So every byte is checked before the cluster gets any.
 pub(super) struct LocalCopy {
@@ -36,6 +45,86 @@ impl LocalCopy {
         );
         Ok(Self { state: state.map_err(not_restored)?, _directory: directory })
     }
+}
+
+/// Reads a range of keys with bounded memory.
+pub(super) struct Pages {
+    state: Reader,
+    rest: Range,
+}
+
+impl Pages {
+    pub(super) fn of(copy: &LocalCopy, keys: KeyRange) -> Self {
+        let rest = Range { limit: BATCH_ELEMENTS_MAX as u64, ..Range::of(keys) };
+        Self { state: copy.state.reader(), rest }
+    }
+
+    /// The next keys in ascending order; `None` after the last one.
+    pub(super) fn read(&mut self) -> Result<Option<Vec<KeyValue>>, Problem> {
+        let page = self.state.page(&self.rest, BATCH_BYTES_MAX).map_err(unreadable)?.keys;
+        let Some(last) = page.last() else { return Ok(None) };
+        self.rest.range.start = [&last.key[..], &[0]].concat().into();
+        Ok(Some(page))
+    }
+}
+
+/// Divides elements among requests, in their order. A large element gets a request of its own.
+pub(super) fn batches<T>(elements: Vec<T>, bytes_of: impl Fn(&T) -> usize) -> Vec<Vec<T>> {
+    let mut batches: Vec<Vec<T>> = Vec::new();
+    let mut batch_bytes = 0;
+    for element in elements {
+        let bytes = bytes_of(&element);
+        batch_bytes += bytes;
+        match batches.last_mut() {
+            Some(batch) if batch.len() < BATCH_ELEMENTS_MAX && batch_bytes <= BATCH_BYTES_MAX => {
+                batch.push(element);
+            }
+            _ => {
+                batches.push(vec![element]);
+                batch_bytes = bytes;
+            }
+        }
+    }
+    batches
+}
+
+/// Sends a request that older releases do not know. Retries it through elections, as far as `kind` allows.
+pub(super) async fn send<T, F>(
+    cluster: &Cluster,
+    kind: Kind,
+    request: impl Fn(UserChannel) -> F,
+) -> Result<T, Problem>
+where
+    F: Future<Output = Result<Response<T>, Status>>,
+{
+    match cluster.client().call(kind, |call: Call| request(call.user_channel())).await {
+        Err(synod_client::Error::Refused(refusal)) if refusal.code == Code::Unimplemented => {
+            Err(Problem::Refused(
+                "the member cannot restore this part: upgrade it, or use the cluster's own port instead of a key space's"
+                    .to_owned(),
+            ))
+        }
+        result => Ok(result?),
+    }
+}
+
+/// The backup has no such part. `what` reads like `no table orders`.
+pub(super) fn lacks(backup: &Backup, what: impl Display) -> Problem {
+    Problem::Refused(format!(
+        "the backup {} has {what}: check the name, or choose an older one with --at or --backup",
+        backup.name()
+    ))
+}
+
+/// What a failed request means for a command that can be repeated, and has restored so many `things` before.
+pub(super) fn interrupted(problem: Problem, restored: u64, things: &str) -> Problem {
+    if restored == 0 {
+        return problem;
+    }
+    Problem::Incomplete(format!(
+        "{restored} {things} are restored, but not all: {}. The same command continues",
+        problem.reason()
+    ))
 }
 
 pub(super) fn unreadable(error: impl Display) -> Problem {

@@ -26,7 +26,7 @@ const WRITE_MAX: usize = 200;
 const WRITE_BYTES_MAX: usize = 1 << 20;
 
 /// Znodes that every tree has, and that belong to its own cluster.
-const CONFIGURATION: &str = "/zookeeper/config";
+pub(crate) const CONFIGURATION: &str = "/zookeeper/config";
 
 /// A tree on its way from one place to another.
 pub(super) struct Copy<'a> {
@@ -273,9 +273,7 @@ impl<'a> Copy<'a> {
         let mut batch = Vec::new();
         let mut bytes = 0;
         for (version, znode) in changed {
-            let size = znode.path.len() + znode.data.as_ref().map_or(0, bytes::Bytes::len) + 100;
-            let size =
-                size + znode.acl.iter().map(|it| it.scheme.len() + it.id.len() + 12).sum::<usize>();
+            let size = request_bytes(&znode);
             if batch.len() == WRITE_MAX || !batch.is_empty() && bytes + size > WRITE_BYTES_MAX {
                 self.import(std::mem::take(&mut batch)).await?;
                 bytes = 0;
@@ -316,6 +314,13 @@ impl<'a> Copy<'a> {
         }
         Ok(())
     }
+}
+
+/// How much a znode adds to a request at most.
+pub(crate) fn request_bytes(znode: &pb::Znode) -> usize {
+    let data = znode.data.as_ref().map_or(0, bytes::Bytes::len);
+    let acl: usize = znode.acl.iter().map(|entry| entry.scheme.len() + entry.id.len() + 12).sum();
+    znode.path.len() + data + acl + 100
 }
 
 fn lost(error: String) -> Problem {

@@ -1,0 +1,86 @@
+//! `synod backup restore --group`: sets the committed offsets of a consumer group.
+
+use super::Restore;
+use super::part::{LocalCopy, batches, counts, interrupted, lacks, send, unreadable};
+use bytes::Bytes;
+use std::collections::BTreeSet;
+use synod_api::synod::streams::v1::{self as pb, streams_client::StreamsClient};
+use synod_backup::{Backup, BackupDirectory};
+use synod_cli::Global;
+use synod_cli::connection::Cluster;
+use synod_cli::output::Report;
+use synod_cli::problem::Problem;
+use synod_client::Kind;
+use synod_kafka_rules::topics::Topics;
+use synod_kafka_rules::{STREAMS, groups};
+
+/// What the operator can do about a skipped offset.
+const ADVICE: &str = "`synod consumer-group reset` sets an offset in another way, such as by time";
+
+impl Restore {
+    /// Gives a consumer group of the running cluster the offsets that one had in a backup.
+    pub(super) async fn restore_group(
+        &self,
+        name: &str,
+        global: &Global,
+    ) -> Result<Report, Problem> {
+        let new_name = self.new_name.as_deref().unwrap_or(name);
+        let cluster = Cluster::new(global)?;
+        let backup = self.choose(Some(&cluster), BackupDirectory::newest_cluster).await?;
+        let saved = read_offsets(&backup, name)?;
+        let total = saved.len() as u64;
+        let mut restored = 0;
+        // All partitions of a deleted topic have the same reason.
+        let mut reasons = BTreeSet::new();
+        for offsets in batches(saved, |offset| offset.topic.len() + offset.metadata.len()) {
+            let request =
+                &pb::RestoreOffsetsRequest { consumer_group: new_name.to_owned(), offsets };
+            let written = send(&cluster, Kind::Repeatable, |channel| async {
+                StreamsClient::new(channel).restore_offsets(request.clone()).await
+            });
+            let written =
+                written.await.map_err(|problem| interrupted(problem, restored, "offsets"))?;
+            restored += request.offsets.len().saturating_sub(written.skipped.len()) as u64;
+            reasons.extend(written.skipped);
+        }
+        if restored == 0 {
+            let reasons = Vec::from_iter(reasons).join("; ");
+            return Err(Problem::Refused(format!(
+                "no offset of {name} fits the cluster: {reasons}. {ADVICE}"
+            )));
+        }
+        for reason in &reasons {
+            eprintln!("skipped: {reason}");
+        }
+        if !reasons.is_empty() {
+            eprintln!("{ADVICE}");
+        }
+        Ok(counts(&backup, [("restored", restored), ("skipped", total - restored)]))
+    }
+}
+
+/// The offsets of a group in the backup. There is at least one.
+fn read_offsets(backup: &Backup, group: &str) -> Result<Vec<pb::SavedOffset>, Problem> {
+    let no_offsets = || lacks(backup, format!("no offsets of the consumer group {group}"));
+    let service = backup.manifest().service(STREAMS.name).ok_or_else(no_offsets)?;
+    let copy = LocalCopy::of(backup, &service.part, |_| true)?;
+    let state = copy.state.reader();
+    let topics = Topics::read(&state).map_err(unreadable)?;
+    let mut saved = Vec::new();
+    for offset in groups::offsets(&state, group).map_err(unreadable)? {
+        // The offsets of a deleted topic stay for a moment.
+        let Some(topic) = topics.by_id(offset.topic) else { continue };
+        // Clients commit −1 to say that they have no offset.
+        if offset.committed.offset < 0 {
+            continue;
+        }
+        saved.push(pb::SavedOffset {
+            topic: topic.name.clone(),
+            topic_id: Bytes::copy_from_slice(&topic.id.0),
+            partition: offset.partition,
+            offset: offset.committed.offset,
+            metadata: offset.committed.metadata,
+        });
+    }
+    if saved.is_empty() { Err(no_offsets()) } else { Ok(saved) }
+}
