@@ -23,7 +23,7 @@ from tests.harness.paths import ROOT
 from tests.harness.processes import output_of
 from tests.harness.run import Run
 from tests.harness.s3 import MIB, AccessKey, Content, Gateway
-from tests.packages.examples import container_of, control_plane, helm, objects_by_kind
+from tests.packages.examples import EXAMPLES, container_of, control_plane, helm, objects_by_kind
 from tests.packages.runtime import Container, Image, Runtime
 
 CHART = ROOT / "packaging" / "helm" / "synod"
@@ -181,7 +181,7 @@ def test_cluster(synod: str, directory: pathlib.Path) -> None:
 
 @pytest.mark.consensus("raft")
 def test_backups(run: Run) -> None:
-    """The Job schedules backups, which arrive in another Synod that has a CA of its own."""
+    """The Job schedules backups, which arrive in another Synod that has a CA of its own. The guide restores them."""
     with namespace(run.synod, run.directory) as release, run.nodes(network=release.network, has_tls=True) as store:
         # The pods take the first hosts.
         store.members = [name := f"n{HOSTS_MAX}"]
@@ -201,3 +201,42 @@ def test_backups(run: Run) -> None:
         before = set(gateway.names(BUCKET, "synod/"))
         release.runtime.synod(member, "put", "greeting", "hello")
         wait_for("the cluster makes a backup by itself", lambda: set(gateway.names(BUCKET, "synod/")) - before)
+        eventually(lambda: release.runtime.synod(member, "backup", "run"))
+        release.runtime.kill(member)
+        restore(release)
+
+
+def restore(release: Release) -> None:
+    """Follows the guide after the loss of all volumes."""
+    runtime = release.runtime
+    values = runtime.directory / "values.yaml"
+    values.write_text(release.call("helm", "get", "values", RELEASE, "--output=yaml"))
+    release.call("helm", "uninstall", RELEASE)
+    # The controllers that remove pods and release claims do not run.
+    release.call("kubectl", "delete", "pods", "--all")
+    release.call("kubectl", "patch", "pvc", f"data-{RELEASE}-0", "--type=merge",
+                 '--patch={"metadata": {"finalizers": null}}')
+    deleted = release.call("kubectl", "delete", "pvc", f"--selector=app.kubernetes.io/instance={RELEASE}")
+    assert f"data-{RELEASE}-0" in deleted
+    text = (EXAMPLES / "kubernetes-restore.yaml").read_text()
+    for old, new in {"REGISTRY/synod:VERSION": runtime.image.name, "offsite": BUCKET, "synod-backup": "backup",
+                     "secretName: synod": f"secretName: {RELEASE}", "synod-": f"{RELEASE}-"}.items():
+        text = text.replace(old, new)
+    manifest = runtime.directory / "restore.yaml"
+    manifest.write_text(text)
+    release.call("kubectl", "apply", "--filename", manifest)
+    job = release.container("restore")
+    runtime.start(job)
+    assert runtime.processes[job.name].wait(TIMEOUT_SECONDS) == 0
+
+    release.call("helm", "install", RELEASE, CHART, "--values", values,
+                 "--set=members=1,bootstrap=false,copies=0,backup.url=")
+    first = dataclasses.replace(release.container("0"), data=job.data)
+    runtime.start(first)
+    eventually(lambda: runtime.expect_ready(first))
+    url = f"https://{RELEASE}-1.{RELEASE}-members.synod.svc:2380"
+    eventually(lambda: runtime.synod(first, "member", "add", f"{RELEASE}-1", url))
+    release.upgrade("members=2")
+    [second] = release.start(1)
+    runtime.synod(first, "cluster", "clock", "accept")
+    assert runtime.synod(second, "get", "greeting") == "hello\n"
