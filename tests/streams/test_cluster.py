@@ -278,3 +278,24 @@ def test_one_full_disk(run: Run) -> None:
             of_full_disk = {"replica-suspended", "messages-refused"}
             eventually(lambda: expect(of_full_disk.isdisjoint(findings(cluster)), "the follower still has no room"))
             cluster.expect_equal_replicas()
+
+
+def test_full_disk_after_a_turnover(run: Run) -> None:
+    """What a full follower lacks does not fit beside its old messages, which the others have deleted. It starts over."""
+    with streams_nodes(run) as cluster:
+        cluster.start_on_small_disks(2048 * MIB)
+        create_topic(cluster.brokers(), "old")
+        fill(cluster, "old", 600 * MIB)
+        follower = next(it for it in cluster.members if cluster.broker(it) not in leaders(cluster.brokers(), "old"))
+        with cluster.ballast(follower, free_bytes=400 * MIB):
+            fill(cluster, "old", 400 * MIB)
+            expect("replica-suspended" in findings(cluster), "there is no finding")
+            with leader(cluster.brokers(), "old") as connection:
+                kept_from = connection.offset("old") - 1
+            fill(cluster, "old", 300 * MIB)
+            delete_records(cluster.brokers(), "old", kept_from)
+            of_full_disk = {"replica-suspended", "messages-refused"}
+            eventually(lambda: expect(of_full_disk.isdisjoint(findings(cluster)), "the follower still has no room"),
+                       seconds=180)
+            cluster.expect_equal_replicas()
+        assert "deletes its outdated replica" in (cluster.directory / f"{follower}.log").read_text()

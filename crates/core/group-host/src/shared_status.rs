@@ -68,6 +68,7 @@ pub struct SharedGroup {
     is_quarantined: AtomicBool,
     is_vote_needed: AtomicBool,
     is_suspended: AtomicBool,
+    has_no_room_to_catch_up: AtomicBool,
     history: History,
     admission: RwLock<Admission>,
     backlogs: RwLock<Vec<(StoreId, Backlog)>>,
@@ -192,6 +193,7 @@ impl SharedGroup {
             is_quarantined: AtomicBool::new(false),
             is_vote_needed: AtomicBool::new(false),
             is_suspended: AtomicBool::new(false),
+            has_no_room_to_catch_up: AtomicBool::new(false),
             history,
             admission: RwLock::default(),
             backlogs: RwLock::default(),
@@ -255,6 +257,16 @@ impl SharedGroup {
     /// See [`SharedGroup::set_suspended`].
     pub fn is_suspended(&self) -> bool {
         self.is_suspended.load(Ordering::Relaxed)
+    }
+
+    /// Notes that what the replica lacks does not fit on the disk beside its state.
+    pub fn note_no_room_to_catch_up(&self) {
+        self.has_no_room_to_catch_up.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether [`SharedGroup::note_no_room_to_catch_up`] was called since the last call of this.
+    pub fn take_no_room_to_catch_up(&self) -> bool {
+        self.has_no_room_to_catch_up.swap(false, Ordering::Relaxed)
     }
 
     /// Sets which commands this node proposes to the group.

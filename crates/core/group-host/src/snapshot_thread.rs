@@ -270,6 +270,9 @@ impl Work {
         if spare_bytes < receiving.engine.unflushed_bytes() + chunk.len() as u64 {
             // The group gives the session up when it gets no answer, and begins again.
             warn!(%group, "the disk has no room for a snapshot; make room, or enlarge the disk");
+            if let Some(replica) = self.thread.status.group(group) {
+                replica.note_no_room_to_catch_up();
+            }
             return self.abandon(group, from, session);
         }
         let written = receiving.writer.add(chunk);

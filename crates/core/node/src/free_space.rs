@@ -4,8 +4,11 @@
 //! that it lacks room. A group goes on without it if the others are a majority (`suspension.rs`). Otherwise the leader of a data
 //! group refuses appends, and below the last reserve, all members of a group refuse every command that adds data.
 
+mod rejoin;
 mod services;
 mod suspension;
+
+pub(crate) use rejoin::rejoin_without_room;
 
 use crate::handle::NodeHandle;
 use crate::limits::{SPACE_CHECK_INTERVAL, STREAMS_RESERVE_BYTES_DEFAULT};
@@ -196,8 +199,14 @@ impl NodeHandle {
 
     /// How much the node can write before its disk is low on space, in bytes.
     pub(crate) fn spare_disk_bytes(&self) -> u64 {
+        self.spare_disk_bytes_without(0)
+    }
+
+    /// Like [`NodeHandle::spare_disk_bytes`], after a deletion of this size.
+    fn spare_disk_bytes_without(&self, deleted_bytes: u64) -> u64 {
         let disk = self.host().engines().and_then(|engines| self.measure_disk(&engines));
-        disk.map_or(u64::MAX, |disk| disk.space.free_bytes.saturating_sub(disk.low_bytes()))
+        let Some(disk) = disk else { return u64::MAX };
+        (disk.space.free_bytes + deleted_bytes).saturating_sub(disk.low_bytes())
     }
 
     fn measure_space(

@@ -6,7 +6,7 @@ use crate::catch_up::review_groups;
 use crate::cluster_version::Support;
 use crate::comparison;
 use crate::config::NodeConfig;
-use crate::free_space::watch_space;
+use crate::free_space::{rejoin_without_room, watch_space};
 use crate::gossip::{NodeFacts, run_gossip};
 use crate::groups::follow_groups;
 use crate::handle::NodeHandle;
@@ -85,6 +85,7 @@ impl Node {
                 "room",
                 watch_space(handle.clone(), config.streams, config.services_reserve_bytes),
             ),
+            tasks.spawn("rejoin", rejoin_without_room(handle.clone())),
             tasks.spawn("replicas", handle.clone().answer_about_replicas()),
             tasks.spawn("time", keep_time(handle.clone())),
             tasks.spawn("clock", handle.clone().tell_clock()),

@@ -3,7 +3,8 @@
 //! 1. The member keeps following a group until that has grown by an allowance. So quiet groups keep all their copies, and
 //!    deletions in them still free space here.
 //! 2. Then it suspends its replica. To the group that is a partition, so the leader keeps no log for it.
-//! 3. It resumes when it has room, or when deletions have shrunk the other replicas. It catches up within its reserve.
+//! 3. It resumes when it has room, or when deletions have shrunk the other replicas. It catches up within its reserve, or
+//!    else starts over (`rejoin.rs`).
 //!
 //! # Invariants
 //! - A suspension begins only while the able members with room are a majority, of the group and of the cluster. Otherwise the
@@ -82,8 +83,9 @@ enum Phase {
 }
 
 impl Shortage {
-    /// Takes the sizes of this replica and, if known, of the others.
-    fn review(&mut self, own_bytes: u64, others_bytes: Option<u64>, space: Space) {
+    /// Takes the sizes of this replica and, if known, of the others. Returns whether only a lack of room for catching up keeps
+    /// it suspended.
+    fn review(&mut self, own_bytes: u64, others_bytes: Option<u64>, space: Space) -> bool {
         let allowance_bytes = space.floor_bytes() / 4;
         // Many groups may grow at once, and must leave room for catching up.
         let share_bytes = space.spare_bytes() / 8;
@@ -101,6 +103,7 @@ impl Shortage {
             Phase::Resumed if others_growth > Some(allowance_bytes) => Phase::Suspended,
             phase => phase,
         };
+        self.phase == Phase::Suspended && has_shrunk
     }
 }
 
@@ -136,7 +139,11 @@ impl Suspensions {
                 .shortages
                 .entry(group)
                 .or_insert(Shortage { first_bytes: own_bytes, phase: Phase::Following });
-            shortage.review(own_bytes, self.sizes.get(&group).copied(), space);
+            if shortage.review(own_bytes, self.sizes.get(&group).copied(), space)
+                && let Some(replica) = node.host().status().group(group)
+            {
+                replica.note_no_room_to_catch_up();
+            }
             let is_spared = node.can_be_spared(group, &membership, needs.of(group));
             node.set_suspended(group, is_spared && shortage.phase == Phase::Suspended);
             if shortage.phase == Phase::Following {

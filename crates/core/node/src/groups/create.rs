@@ -168,9 +168,10 @@ impl NodeHandle {
         Ok(self.group_records()?.repair(group, &members, &self.usable_members()?, in_group))
     }
 
-    /// The members that can be reached, and have the space for another replica.
+    /// The members that can do their work, and have the space for another replica.
     pub(super) fn usable_members(&self) -> Result<BTreeSet<StoreId>, Failure> {
         let (_, mut reachable) = self.voters(Replicas::Few)?;
+        reachable.retain(|store| self.is_able(*store));
         // A new replica would fill the rest of such a disk, and stop its node.
         reachable
             .retain(|store| matches!(self.lack_of_space(*store), None | Some(LackOfSpace::Quota)));

@@ -36,7 +36,8 @@ enum Followed {
 pub(crate) async fn follow_groups(node: NodeHandle, retention: Option<Retention>) {
     let mut changed = node.host().status().meta().revision_changed();
     let (mut tasks, mut foundings) = (BTreeMap::new(), BTreeMap::new());
-    // The state of group 0 that asks for nothing more, whether this node led then, which replicas were usable, and the version in force.
+    // The state of group 0 that asks for nothing more, whether this node led then, which replicas were hosted and usable, and the
+    // version in force.
     let (mut done, mut moves) = (None, false);
     let (mut told, mut realms) = (None, BTreeMap::new());
     let mut watcher = JoinSet::new();
@@ -45,7 +46,8 @@ pub(crate) async fn follow_groups(node: NodeHandle, retention: Option<Retention>
         changed.mark_unchanged();
         let leads = node.host().status().meta().leader() == Some(node.store());
         let revision = node.host().status().meta().reader().revision();
-        let state = (revision, leads, node.usable_groups(), node.cluster_version());
+        let hosted = node.host().groups();
+        let state = (revision, leads, hosted, node.usable_groups(), node.cluster_version());
         if told != Some(state.0) {
             // Members that do not store a key space have a port for it, too.
             node.tell_key_spaces();

@@ -30,6 +30,8 @@ pub(crate) enum Question {
     RequireRights(GroupId, u64),
     /// How large are your replicas of these groups? From cluster version 5.
     Sizes(Vec<GroupId>),
+    /// Remove me from this group, if you lead it and it fits into this room. From cluster version 5.
+    Remove { group: GroupId, room_bytes: u64 },
 }
 
 pub(super) fn encode_groups<'a>(out: &'a mut Writer, groups: &[GroupId]) -> &'a mut Writer {
@@ -51,6 +53,7 @@ impl Question {
             Self::Leaders => out.u8(5),
             Self::RequireRights(group, version) => out.u8(6).u64(group.0).varint(*version),
             Self::Sizes(groups) => encode_groups(out.u8(7), groups),
+            Self::Remove { group, room_bytes } => out.u8(8).u64(group.0).varint(*room_bytes),
         };
         out.into_bytes()
     }
@@ -68,6 +71,7 @@ impl Question {
             5 => Ok(Self::Leaders),
             6 => Ok(Self::RequireRights(GroupId(fields.u64()?), fields.varint()?)),
             7 => decode_groups(&mut fields).map(Self::Sizes),
+            8 => Ok(Self::Remove { group: GroupId(fields.u64()?), room_bytes: fields.varint()? }),
             other => Err(DecodeError::UnknownTag("question about replicas", other.into())),
         }
     }
@@ -96,14 +100,14 @@ impl NodeHandle {
         while let Some((from, stream)) = streams.recv().await {
             let node = self.clone();
             tokio::spawn(async move {
-                if let Err(error) = node.answer_question(stream).await {
+                if let Err(error) = node.answer_question(from, stream).await {
                     debug!(%from, "a question about replicas was not answered: {error}");
                 }
             });
         }
     }
 
-    async fn answer_question(&self, mut stream: InboundStream) -> io::Result<()> {
+    async fn answer_question(&self, from: StoreId, mut stream: InboundStream) -> io::Result<()> {
         let question = timeout(ANSWER_TIMEOUT, receive(&mut stream, QUESTION_BYTES_MAX)).await??;
         let answer = match Question::decode(question).map_err(io::Error::other)? {
             Question::Report => self.own_report().encode(),
@@ -112,6 +116,7 @@ impl NodeHandle {
             Question::Pin(groups) => return self.pin_for(groups, stream).await,
             Question::Leaders => self.own_leaders().encode(),
             Question::Sizes(groups) => self.encode_sizes(&groups),
+            Question::Remove { group, room_bytes } => self.answer_removal(from, group, room_bytes).await,
             Question::RequireRights(group, version) => {
                 vec![u8::from(self.require_in(group, version).await.is_ok())].into()
             }
@@ -128,7 +133,7 @@ mod tests {
     /// The bytes of the format's description.
     #[test]
     fn questions_keep_their_format() {
-        let samples: [(_, &[u8]); 7] = [
+        let samples: [(_, &[u8]); 8] = [
             (Question::Report, b"\x01"),
             (Question::PortIsFree(4001), b"\x02\xa1\x1f"),
             (Question::Export(GroupId(17)), b"\x03\x11\0\0\0\0\0\0\0"),
@@ -136,6 +141,7 @@ mod tests {
             (Question::Leaders, b"\x05"),
             (Question::RequireRights(GroupId(17), 300), b"\x06\x11\0\0\0\0\0\0\0\xac\x02"),
             (Question::Sizes(vec![GroupId(17)]), b"\x07\x01\x11\0\0\0\0\0\0\0"),
+            (Question::Remove { group: GroupId(17), room_bytes: 300 }, b"\x08\x11\0\0\0\0\0\0\0\xac\x02"),
         ];
         for (question, bytes) in samples {
             assert_eq!(question.encode(), bytes);
