@@ -123,8 +123,8 @@ pub use reply::*;
 pub use rights::{KeySet, RightsCheck};
 pub use snapshot::{
     CHUNK_BYTES_MAX, DeltaPiece, DeltaRequest, Dropped, Exported, HistoryError, HistoryWriter,
-    ImportError, Importer, KeySpaceStore, RecordChange, Removal, RevisionPolicy, Section,
-    SnapshotChunk, SnapshotState,
+    ImportError, Importer, Inventory, KeySpaceStore, RecordChange, Removal, RevisionPolicy,
+    Section, SnapshotChunk, SnapshotState,
 };
 pub use transactions::{
     Attempt, Author, Commit, CommitProtocol, Decision, DecisionRecord, Fate, Intent, IntentWrite,

@@ -8,7 +8,7 @@
 mod codec;
 
 use super::journal::is_journaled;
-use super::{CHUNK_BYTES_MAX, SnapshotState};
+use super::{CHUNK_BYTES_MAX, Inventory, SnapshotState};
 use crate::layout::{EventRecord, Kind, Layout, PREFIX_BYTES};
 use crate::partitions::SavedBatches;
 use crate::{Fatal, Reader, Revision};
@@ -32,6 +32,8 @@ pub struct DeltaRequest {
     pub applied: Option<LogIndex>,
     /// What it has of [`Section::Batches`].
     pub batches: SavedBatches,
+    /// Whether it wants the inventory of the whole state, too. Needs cluster version 5.
+    pub takes_inventory: bool,
 }
 
 /// A part of a state whose changes are found in one way.
@@ -57,6 +59,8 @@ pub enum DeltaPiece {
     },
     /// The next changes.
     Changes(Vec<RecordChange>),
+    /// A part of the state's inventory.
+    Inventory(Inventory),
     /// The delta is complete.
     End(SnapshotState),
 }
@@ -95,6 +99,9 @@ impl Reader {
             sender.scan(batches)?;
         }
         sender.flush()?;
+        if request.takes_inventory {
+            self.take_inventory(&mut |part| (sender.send)(DeltaPiece::Inventory(part)))?;
+        }
         (sender.send)(DeltaPiece::End(SnapshotState::of(*self.state())))
     }
 

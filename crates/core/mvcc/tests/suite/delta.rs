@@ -39,6 +39,7 @@ impl Saved {
                     self.sections[self.current].extend(value.map(|value| (key, value)));
                 }
             }
+            DeltaPiece::Inventory(_) => unreachable!("none was asked for"),
             DeltaPiece::End(state) => {
                 (self.request.revision, self.request.applied) =
                     (Some(state.revision()), Some(state.applied()));

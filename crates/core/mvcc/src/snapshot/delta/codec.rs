@@ -3,13 +3,14 @@
 use super::{DeltaPiece, DeltaRequest, RecordChange, Section};
 use crate::codec::read_all;
 use crate::partitions::SavedBatches;
-use crate::{Revision, SnapshotState};
+use crate::{Inventory, Revision, SnapshotState};
 use bytes::Bytes;
 use synod_codec::{DecodeError, Reader, Writer, checksum};
 use synod_consensus::LogIndex;
 
 const CHANGES: u8 = 4;
 const END: u8 = 5;
+const INVENTORY: u8 = 6;
 
 impl DeltaRequest {
     /// Its bytes.
@@ -18,6 +19,9 @@ impl DeltaRequest {
         let mut out = Writer::new();
         out.signed(self.revision.map_or(0, |it| it.0)).varint(self.applied.map_or(0, |it| it.0));
         self.batches.write(&mut out);
+        if self.takes_inventory {
+            out.bool(true);
+        }
         out.into_bytes()
     }
 
@@ -28,6 +32,7 @@ impl DeltaRequest {
             revision: Some(Revision(input.signed()?)).filter(|it| it.0 > 0),
             applied: Some(LogIndex(input.varint()?)).filter(|it| it.0 > 0),
             batches: SavedBatches::read(&mut input)?,
+            takes_inventory: input.remaining() > 0 && input.bool()?,
         })
     }
 }
@@ -45,6 +50,7 @@ impl DeltaPiece {
                     .iter()
                     .for_each(|(key, value)| Self::write_change(&mut out, key, value.as_deref()));
             }
+            Self::Inventory(part) => _ = out.u8(INVENTORY).varint(part.records).u64(part.digest),
             Self::End(state) => state.write(out.u8(END)),
         }
         let sum = checksum(out.as_slice());
@@ -61,6 +67,9 @@ impl DeltaPiece {
         let mut input = Reader::new(bytes.slice(..body.len()));
         match input.u8()? {
             CHANGES => read_all(&mut input, "changes", Self::read_change).map(Self::Changes),
+            INVENTORY => {
+                Ok(Self::Inventory(Inventory { records: input.varint()?, digest: input.u64()? }))
+            }
             END => SnapshotState::read(&mut input).map(Self::End),
             tag => {
                 let section = [Section::History, Section::Records, Section::Batches]
