@@ -10,6 +10,11 @@ pub trait HistoryReader: Send + Sync + 'static {
     /// Completes once a group that this node hosts may be compacted at `revision`. Fails within seconds with
     /// [`crate::Refused::HistoryNeeded`] otherwise.
     fn release(self: Arc<Self>, group: GroupId, revision: Revision) -> CallFuture<()>;
+
+    /// The revision after which it would like automatic compactions to keep the history, while that is cheap.
+    fn wanted_after(&self, _group: GroupId) -> Option<Revision> {
+        None
+    }
 }
 
 /// The history readers of a node. Clones share them. The references are weak, because the readers refer to the node.
@@ -20,6 +25,13 @@ impl SharedHistoryReader {
     /// A node does this before it serves clients.
     pub fn install(&self, reader: Weak<dyn HistoryReader>) {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).push(reader);
+    }
+
+    /// The lowest [`HistoryReader::wanted_after`].
+    #[must_use]
+    pub fn wanted_after(&self, group: GroupId) -> Option<Revision> {
+        let readers = self.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        readers.iter().filter_map(|reader| reader.upgrade()?.wanted_after(group)).min()
     }
 
     /// See [`HistoryReader::release`].
