@@ -32,6 +32,13 @@ impl SavedSetup {
             .map_err(incomplete)
     }
 
+    /// Whether the restored cluster would call services that the operator has not named for this machine.
+    #[must_use]
+    pub fn passes_on_outside_addresses(&self, flags: &crate::MachineFlags) -> bool {
+        let names_services = |setting: &String| setting.starts_with("saga-urls=");
+        self.0.settings.iter().any(names_services) && !flags.set.iter().any(names_services)
+    }
+
     /// Reads the records that the cluster had below `setup/`, with their whole keys. Returns `None` if it had no built-in CAs.
     ///
     /// # Errors

@@ -9,13 +9,27 @@ use synod_memory::Memory;
 /// How a cluster began. It never changes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum ClusterKind {
-    /// It began before cluster version 4, or with a backup. Its clients may rely on what older releases kept and accepted.
+    /// It began before cluster version 4, or with a backup that does not name its defaults. Its clients may rely on what older releases kept and accepted.
     Upgraded,
     /// It began empty with version 4 or later, so it has the defaults that delete or refuse more than older releases did.
     #[default]
     New,
     /// A new cluster that was created for tests. Only its cluster time can be stepped.
     Test,
+    /// It continues the data of a cluster that began empty with this version, and has that one's defaults. From cluster version 5.
+    Continued(u32),
+}
+
+impl ClusterKind {
+    /// The version whose defaults a cluster has that began with `first_version`; `None` for those of the oldest releases.
+    #[must_use]
+    pub fn defaults_version(self, first_version: u32) -> Option<u32> {
+        match self {
+            Self::Upgraded => None,
+            Self::New | Self::Test => Some(first_version),
+            Self::Continued(version) => Some(version),
+        }
+    }
 }
 
 /// What every service of a node shares. Clones refer to the same clock and problems.
@@ -45,6 +59,6 @@ impl Environment {
     /// Whether the cluster has the defaults of a version that delete or refuse more than those before.
     #[must_use]
     pub fn has_defaults_of(&self, version: u32) -> bool {
-        self.kind != ClusterKind::Upgraded && self.first_version >= version
+        self.kind.defaults_version(self.first_version) >= Some(version)
     }
 }

@@ -62,7 +62,11 @@ impl Copies {
     /// The command that puts this setting in force. It needs cluster version 4.
     #[must_use]
     pub fn command(self) -> Command {
-        PutIfUnchanged::default().and_put(KEY.into(), self.encode()).command()
+        self.change().command()
+    }
+
+    pub(crate) fn change(self) -> PutIfUnchanged {
+        PutIfUnchanged::default().and_put(KEY.into(), self.encode())
     }
 
     fn encode(self) -> Bytes {

@@ -197,16 +197,22 @@ pub fn continue_alone(
         continues: survivor.cluster,
         absent: Vec::new(),
         restored_from: None,
-        kind: data
-            .identity
-            .identity()
-            .bootstrap
-            .as_ref()
-            .map_or(ClusterKind::Upgraded, |it| it.kind),
+        kind: continued_kind(data.identity.identity()),
     };
     data.identity.save_continued(record).map_err(StartErrorCause::Identity)?;
     info!(old = %survivor.cluster, new = %cluster, "this node continues its cluster alone");
     Ok(cluster)
+}
+
+/// The kind with which a recovered cluster keeps its defaults, although it begins with a later version than the lost one did.
+fn continued_kind(identity: &crate::identity::Identity) -> ClusterKind {
+    let Some(lost) = &identity.bootstrap else { return ClusterKind::Upgraded };
+    match lost.kind {
+        ClusterKind::New if lost.cluster_version < identity.cluster_version => {
+            ClusterKind::Continued(lost.cluster_version.number())
+        }
+        kind => kind,
+    }
 }
 
 /// Continues one key space that has lost its majority, while its cluster still has one. The member in a data directory

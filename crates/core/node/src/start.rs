@@ -166,7 +166,9 @@ fn run(
             clock: ClusterClock::unconfirmed(),
             memory: match bootstrap.kind {
                 ClusterKind::Upgraded => Memory::of_upgraded_cluster(config.memory),
-                ClusterKind::New | ClusterKind::Test => Memory::new(config.memory),
+                ClusterKind::New | ClusterKind::Test | ClusterKind::Continued(_) => {
+                    Memory::new(config.memory)
+                }
             },
             ..Environment::default()
         },

@@ -141,11 +141,12 @@ impl BootstrapRecord {
             }
         }
         if version > THIRD_RECORD_VERSION {
-            out.u8(match self.kind {
-                ClusterKind::Upgraded => 0,
-                ClusterKind::New => 1,
-                ClusterKind::Test => 2,
-            });
+            match self.kind {
+                ClusterKind::Upgraded => out.u8(0),
+                ClusterKind::New => out.u8(1),
+                ClusterKind::Test => out.u8(2),
+                ClusterKind::Continued(version) => out.u8(3).u32(version),
+            };
         }
         out.into_bytes()
     }
@@ -186,6 +187,7 @@ impl BootstrapRecord {
                 0 => ClusterKind::Upgraded,
                 1 => ClusterKind::New,
                 2 => ClusterKind::Test,
+                3 => ClusterKind::Continued(reader.u32()?),
                 other => return Err(DecodeError::UnknownTag("kind of cluster", u64::from(other))),
             };
         }

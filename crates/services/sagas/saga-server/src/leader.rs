@@ -10,7 +10,9 @@ use std::convert::Infallible;
 use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
-use synod_access::Access;
+use synod_access::{Access, Failure};
+use synod_catalog::Inherited;
+use synod_consensus::GroupId;
 use synod_mvcc::KeyRange;
 use synod_saga_rules::limits::JUMP_MILLISECONDS;
 use synod_saga_rules::store::{self, Expiry};
@@ -24,11 +26,31 @@ pub(crate) async fn lead(shared: &Arc<Shared>, node: &Access) -> Result<Infallib
     term.publish(Summary::default());
     // An older state would only repeat calls.
     node.linearize().await?;
-    let coordinate = async { if shared.is_enabled() { term.run().await } else { pending().await } };
+    let coordinate = async {
+        if !shared.is_enabled() {
+            return pending().await;
+        }
+        await_confirmation(&node.in_group(GroupId::META)).await?;
+        term.run().await
+    };
     tokio::select! {
         failed = coordinate => failed,
         never = expire(node, shared.options.keep_finished) => never,
     }
+}
+
+/// Waits while this is a restored cluster whose original may still run, and may have ended the same transactions.
+async fn await_confirmation(meta: &Access) -> Result<(), Error> {
+    let mut changed = meta.revision_changed()?;
+    // A member that has just joined may lack the record.
+    meta.linearize().await?;
+    while Inherited::OutsideAddresses
+        .waits(&meta.reader_now()?)
+        .map_err(|error| Failure::Fatal(error.to_string()))?
+    {
+        changed.changed().await.map_err(|_| Failure::Refused(synod_access::Refused::Stopped))?;
+    }
+    Ok(())
 }
 
 struct Term<'a> {
