@@ -3,7 +3,7 @@
 use crate::{Failure, KeySpaceSettings};
 use bytes::Bytes;
 use synod_auth::Accounts;
-use synod_catalog::Service;
+use synod_catalog::{Copies, Service};
 use synod_consensus::{GroupId, LogIndex, Protocol};
 use synod_mvcc::{CHUNK_BYTES_MAX, DeltaRequest, Fatal, Reader, RevisionPolicy};
 use tokio::sync::mpsc;
@@ -19,6 +19,10 @@ pub struct BackupSource {
     pub consensus: Protocol,
     /// Its version, which decides what releases must be able to restore the backup.
     pub cluster_version: u32,
+    /// The version whose defaults it has; see [`crate::ClusterKind::defaults_version`].
+    pub defaults_version: Option<u32>,
+    /// How many copies its data should have.
+    pub copies: Copies,
     /// The key space of this port; `None` on the cluster's own port.
     pub port_of: Option<KeySpaceSettings>,
     /// The key spaces of teams; none on the port of one.
@@ -45,6 +49,9 @@ pub struct KeySpaceExport {
 
 /// The state of a key space that a replica keeps until it is read or dropped.
 pub trait PinnedState: std::fmt::Debug + Send + Sync {
+    /// The last entry that it contains; `None` if a member of an older release keeps it.
+    fn position(&self) -> Option<LogIndex>;
+
     /// Begins to read it. Read one state of a [`PinnedCluster`] at a time.
     fn chunks(self: Box<Self>) -> StateChunks;
 
@@ -53,6 +60,10 @@ pub trait PinnedState: std::fmt::Debug + Send + Sync {
 }
 
 impl PinnedState for Reader {
+    fn position(&self) -> Option<LogIndex> {
+        Some(self.applied())
+    }
+
     fn chunks(self: Box<Self>) -> StateChunks {
         chunks_of(*self)
     }
@@ -78,6 +89,10 @@ impl PinnedState for Reader {
 pub struct PinnedCluster {
     /// The cluster.
     pub source: BackupSource,
+    /// Whether the cluster had all these states at the same time.
+    pub is_one_moment: bool,
+    /// The cluster's users and roles.
+    pub accounts: Accounts,
     /// The default key space.
     pub keys: Reader,
     /// One for each key space of `source`, in that order.
@@ -93,8 +108,7 @@ pub struct PinnedService {
     pub service: &'static Service,
     /// The service group.
     pub state: Result<Reader, Failure>,
-    /// Each data group, by id; `None` for one that is down. They were pinned after the service group, so they have all that
-    /// it refers to.
+    /// Each data group, by id; `None` for one that is down. They have all that the service group refers to.
     pub data: Vec<(GroupId, Option<Box<dyn PinnedState>>)>,
 }
 

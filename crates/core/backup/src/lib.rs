@@ -47,7 +47,8 @@ pub use directory::{Backup, BackupDirectory};
 pub use error::BackupError;
 pub use files_part::{BlobId, FileBytes, FileRecord, FilesDamage, FilesWriter, ObjectWriter};
 pub use manifest::{
-    Cluster, FilesPart, KeySpace, Manifest, Missing, Origin, Part, SavedService, Source,
+    Cluster, ClusterSettings, FilesPart, KeySpace, Manifest, Missing, Origin, Part, SavedService,
+    Source,
 };
 pub use read::{Records, Verifier};
 pub use remove::Removed;

@@ -27,6 +27,8 @@ pub struct Manifest {
     pub leaves_out_files: bool,
     /// Whether the cluster still waited for the files of an earlier backup, which this one then lacks.
     pub is_restore_pending: bool,
+    /// Whether the cluster had all these states at the same time. Only a backup with [`Cluster::settings`] can say so.
+    pub is_one_moment: bool,
 }
 
 /// The groups of a service.
@@ -103,6 +105,25 @@ pub struct Cluster {
     pub predecessor: Option<u64>,
     /// Its consensus protocol. Formats 1 and 2 do not record it.
     pub consensus: Option<String>,
+    /// What a restored cluster takes over; `None` below cluster version 5.
+    pub settings: Option<ClusterSettings>,
+}
+
+/// The settings of a cluster that no part has.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct ClusterSettings {
+    /// The cluster version whose defaults it has; 0 for those of the oldest releases.
+    pub defaults_version: u32,
+    /// The number of copies of its data.
+    pub copies: u32,
+}
+
+impl ClusterSettings {
+    /// The settings for a backup of a cluster with this version. Releases below version 5 cannot read them.
+    #[must_use]
+    pub fn at_version(self, cluster_version: u32) -> Option<Self> {
+        (cluster_version >= 5).then_some(self)
+    }
 }
 
 /// The state of one group, and its users.
@@ -219,7 +240,7 @@ impl Manifest {
     }
 
     /// The state of every group but that of the files, with what it is of.
-    pub(crate) fn all_parts(&self) -> impl Iterator<Item = (&Part, String)> {
+    pub fn all_parts(&self) -> impl Iterator<Item = (&Part, String)> {
         let keys = self.parts.iter().map(|part| (part, part.to_string()));
         keys.chain(self.services.iter().flat_map(|service| {
             let (own, of_data) = service.nouns();

@@ -1,12 +1,16 @@
 //! The text of a manifest, which people can read and `sha256sum --check` understands.
 //!
-//! Format 3 has every key space, format 4 adds files, and format 7 any service. Formats 5 and 6 have only sagas and streams, with
+//! Format 3 has every key space, format 4 adds files, and format 7 any service. Format 9 adds settings and
+//! the mark of one moment. Formats 5 and 6 have only sagas and streams, with
 //! other labels. Formats 1 and 2 have one part: in backups of older releases, and in the extract that is written for them beside
 //! a manifest of format 3.
 
 use crate::chunk::{ChunkName, hexadecimal, sha256};
 use crate::manifest::CLUSTER_GROUP;
-use crate::{Cluster, FilesPart, KeySpace, Manifest, Missing, Origin, Part, SavedService, Source};
+use crate::{
+    Cluster, ClusterSettings, FilesPart, KeySpace, Manifest, Missing, Origin, Part, SavedService,
+    Source,
+};
 use std::collections::BTreeSet;
 use std::iter::Peekable;
 use std::str::FromStr;
@@ -27,7 +31,7 @@ const ACCOUNTS: &str = "# users and roles:";
 pub(crate) enum Labels {
     /// Those of formats 5 and 6, if the backup has nothing that they lack.
     Released,
-    /// Those of format 7.
+    /// Those of formats 7 and 9.
     Uniform,
 }
 
@@ -63,6 +67,9 @@ const FILES_LEFT_OUT: &str = "# files: left out";
 /// The line after either, or without them.
 const RESTORE_PENDING: &str = "# restore of files: pending";
 
+/// The last line of a backup whose states the cluster had at the same time.
+const ONE_MOMENT: &str = "# one moment: yes";
+
 /// Follows the time in an extract, the one line where older releases accept any text. Without it, a backup that has lost
 /// its whole manifest would pass for a complete one of an older release.
 const EXTRACT_NOTE: &str = "; only the first part: the .manifest file of this name has all";
@@ -84,6 +91,7 @@ impl Manifest {
         let left_out: Vec<&str> = self.left_out.iter().map(String::as_str).collect();
         let has_data = |it: &SavedService| !it.data.is_empty() || !it.missing.is_empty();
         match (&saved[..], &left_out[..]) {
+            _ if self.cluster.settings.is_some() => 9,
             _ if self.files.as_ref().is_some_and(|it| it.needs_version_4) => 7,
             ([], []) => 3 + u8::from(self.mentions_files()),
             _ if labels == Labels::Uniform || self.service("sagas").is_some_and(has_data) => 7,
@@ -94,12 +102,15 @@ impl Manifest {
     }
 
     pub(crate) fn encode(&self, labels: Labels) -> String {
-        let Cluster { id, predecessor, consensus } = &self.cluster;
+        let Cluster { id, predecessor, consensus, settings } = &self.cluster;
         let format = self.format(labels);
-        let labels = if format == 7 { Labels::Uniform } else { Labels::Released };
+        let labels = if format >= 7 { Labels::Uniform } else { Labels::Released };
         let mut text = format!("{TITLE}{format}{HINT}\n# time: {}\n# cluster: {id:x}\n", self.time);
         text.extend(predecessor.map(|cluster| format!("# continues: {cluster:x}\n")));
         text.extend(consensus.as_deref().map(|it| format!("# consensus: {}\n", one_line(it))));
+        if let Some(ClusterSettings { defaults_version, copies }) = settings {
+            text += &format!("# defaults: {defaults_version}\n# copies: {copies}\n");
+        }
         for part in &self.parts {
             text += "# part: keys\n";
             if let Some(KeySpace { name, port, quota_bytes }) = &part.key_space {
@@ -119,6 +130,9 @@ impl Manifest {
         text.extend(self.files.as_ref().map(FilesPart::encode));
         text.extend(self.leaves_out_files.then(|| format!("{FILES_LEFT_OUT}\n")));
         text.extend(self.is_restore_pending.then(|| format!("{RESTORE_PENDING}\n")));
+        if self.is_one_moment && settings.is_some() {
+            text += &format!("{ONE_MOMENT}\n");
+        }
         with_checksum(text)
     }
 
@@ -142,14 +156,15 @@ impl Manifest {
     pub(crate) fn decode(text: &str) -> Result<Self, ManifestError> {
         let rest = text.strip_prefix(TITLE).ok_or(ManifestError::Damaged("it has no title"))?;
         let format: String = rest.chars().take_while(char::is_ascii_digit).collect();
-        if !["1", "2", "3", "4", "5", "6", "7"].contains(&format.as_str())
+        if !["1", "2", "3", "4", "5", "6", "7", "9"].contains(&format.as_str())
             && rest[format.len()..].starts_with('.')
         {
             return Err(ManifestError::OtherFormat);
         }
         let mut lines = Lines(text.lines().skip(1).peekable());
-        let is_whole = ["3", "4", "5", "6", "7"].contains(&format.as_str());
-        let labels = if format == "7" { Labels::Uniform } else { Labels::Released };
+        let is_whole = ["3", "4", "5", "6", "7", "9"].contains(&format.as_str());
+        let labels =
+            if ["7", "9"].contains(&format.as_str()) { Labels::Uniform } else { Labels::Released };
         let manifest = if is_whole { lines.whole(labels) } else { lines.one_part() };
         let manifest = manifest.ok_or(ManifestError::Damaged("a line is malformed"))?;
         // There is one way to write a manifest, so this compares the checksum, too.
@@ -253,14 +268,21 @@ impl<'a, I: Iterator<Item = &'a str>> Lines<I> {
             files: None,
             leaves_out_files: false,
             is_restore_pending: false,
+            is_one_moment: false,
         })
     }
 
     fn whole(&mut self, labels: Labels) -> Option<Manifest> {
         let (time, id) = (self.field("time")?.to_owned(), self.id("cluster")?);
         let predecessor = self.id("continues");
-        let cluster =
-            Cluster { id, predecessor, consensus: self.field("consensus").map(str::to_owned) };
+        let consensus = self.field("consensus").map(str::to_owned);
+        let settings = match self.number("defaults") {
+            Some(defaults_version) => {
+                Some(ClusterSettings { defaults_version, copies: self.number("copies")? })
+            }
+            None => None,
+        };
+        let cluster = Cluster { id, predecessor, consensus, settings };
         let (mut parts, mut missing) = (Vec::new(), Vec::new());
         while self.field("part").is_some() {
             let key_space = match self.field("key space").map(str::to_owned) {
@@ -305,6 +327,7 @@ impl<'a, I: Iterator<Item = &'a str>> Lines<I> {
             files,
             leaves_out_files,
             is_restore_pending: self.0.next_if_eq(&RESTORE_PENDING).is_some(),
+            is_one_moment: self.0.next_if_eq(&ONE_MOMENT).is_some(),
         })
     }
 
@@ -378,6 +401,20 @@ mod tests {
         }
     }
 
+    #[test]
+    fn settings_and_the_mark_of_one_moment_need_format_9() {
+        let mut new = Manifest { is_one_moment: true, ..manifest() };
+        assert_eq!(new.encode(Labels::Uniform), manifest().encode(Labels::Uniform));
+        new.cluster.settings = Some(ClusterSettings { defaults_version: 4, copies: 5 });
+        let text = new.encode(Labels::Uniform);
+        assert!(text.starts_with("# Synod backup, format 9."));
+        assert!(
+            text.contains("paxos\n# defaults: 4\n# copies: 5\n")
+                && text.contains("\n# one moment: yes\n")
+        );
+        assert_eq!(Manifest::decode(&text), Ok(new));
+    }
+
     fn manifest() -> Manifest {
         let orders = KeySpace { name: "orders".into(), port: 4001, quota_bytes: 9 };
         Manifest {
@@ -386,6 +423,7 @@ mod tests {
                 id: 0xabc,
                 predecessor: Some(0xab),
                 consensus: Some("paxos".into()),
+                settings: None,
             },
             parts: vec![
                 part(FIRST_PART_DIRECTORY, 1, None),
@@ -397,6 +435,7 @@ mod tests {
             files: None,
             leaves_out_files: false,
             is_restore_pending: false,
+            is_one_moment: false,
         }
     }
 

@@ -64,6 +64,7 @@ pub struct BackupWriter {
     pub(crate) files: Option<FilesPart>,
     leaves_out_files: bool,
     is_restore_pending: bool,
+    is_one_moment: bool,
     new_bytes: u64,
 }
 
@@ -101,6 +102,7 @@ impl BackupDirectory {
             files: None,
             leaves_out_files: false,
             is_restore_pending: false,
+            is_one_moment: false,
             new_bytes: 0,
         })
     }
@@ -250,6 +252,11 @@ impl BackupWriter {
         self.is_restore_pending = true;
     }
 
+    /// Records that the cluster had all states at the same time.
+    pub fn note_one_moment(&mut self) {
+        self.is_one_moment = true;
+    }
+
     /// Records that a key space could not be saved.
     pub fn lacks(&mut self, missing: Missing) {
         self.missing.push(missing);
@@ -285,6 +292,7 @@ impl BackupWriter {
             files,
             leaves_out_files,
             is_restore_pending,
+            is_one_moment,
             new_bytes,
         } = self;
         let has_services = files.is_some() || !services.is_empty();
@@ -304,6 +312,7 @@ impl BackupWriter {
             files,
             leaves_out_files,
             is_restore_pending,
+            is_one_moment,
         };
         if manifest.encode(format.labels()).len() as u64 > manifest_bytes_max {
             return Err(BackupError::TooLarge { path: directory.manifest_path(&name) });

@@ -26,7 +26,7 @@ use crate::tuning::Tuning;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use synod_consensus::{Body, GroupId, Instant};
-use synod_group::{Awaited, GroupEffects, GroupMessage, Input};
+use synod_group::{Awaited, GroupEffects, GroupMessage, Input, Proposal};
 use tokio::task::yield_now;
 
 /// See the module's documentation.
@@ -40,6 +40,8 @@ pub(crate) struct Core {
     /// how many groups there are.
     active: BTreeSet<GroupId>,
     proposals: ProposalTurns,
+    /// The end of a backup's barrier, until which no command is proposed.
+    barrier: Option<Instant>,
     /// Has the sizes of batches, and of the queue of committed entries.
     tuning: Tuning,
     router: EffectRouter,
@@ -66,14 +68,26 @@ impl Core {
         let (waiting, effects) = (BTreeMap::new(), GroupEffects::default());
         let proposals = ProposalTurns::default();
         let stall = Stall::default();
-        Self { clock, inbox, groups, waiting, active, proposals, tuning, router, effects, stall }
+        Self {
+            clock,
+            inbox,
+            groups,
+            waiting,
+            active,
+            proposals,
+            barrier: None,
+            tuning,
+            router,
+            effects,
+            stall,
+        }
     }
 
     /// Runs until the inbox reports a stop.
     async fn run(mut self) {
         self.route_active();
         loop {
-            let batch = if self.proposals.is_empty() {
+            let batch = if self.proposals.is_empty() || self.barrier.is_some() {
                 let wait_max = self.clock.until(self.next_timeout());
                 self.inbox.take(wait_max, self.awaited()).await
             } else {
@@ -91,7 +105,8 @@ impl Core {
     }
 
     fn next_timeout(&self) -> Instant {
-        self.waiting.values().map(|waiting| waiting.until).min().unwrap_or(Instant::NEVER)
+        let of_groups = self.waiting.values().map(|waiting| waiting.until);
+        of_groups.chain(self.barrier).min().unwrap_or(Instant::NEVER)
     }
 
     /// The progress reports that at least one group waits for.
@@ -132,11 +147,8 @@ impl Core {
             let input = Input::Receive { from: message.from, message: message.message };
             self.handle(message.group, input);
         }
-        for (group, proposals) in self.proposals.take(batch.proposals, self.tuning.batch_bytes) {
-            trace_point::record("core takes proposals");
-            note_taken(&self.router.requests, proposals.iter().map(|it| it.request));
-            self.handle(group, Input::Propose(proposals));
-        }
+        self.barrier = batch.hold_proposals_until.or(self.barrier);
+        self.propose(batch.proposals);
         note_taken(&self.router.requests, batch.reads.iter().map(|(_, request, _)| *request));
         for (group, request, deadline) in batch.reads {
             self.handle(group, Input::Read { request, deadline });
@@ -152,6 +164,18 @@ impl Core {
         }
         if let Some(catch_up_bytes) = batch.review {
             self.review(catch_up_bytes);
+        }
+    }
+
+    fn propose(&mut self, new: BTreeMap<GroupId, Vec<Proposal>>) {
+        self.barrier.take_if(|end| *end <= self.clock.now());
+        if self.barrier.is_some() {
+            return self.proposals.hold(new);
+        }
+        for (group, proposals) in self.proposals.take(new, self.tuning.batch_bytes) {
+            trace_point::record("core takes proposals");
+            note_taken(&self.router.requests, proposals.iter().map(|it| it.request));
+            self.handle(group, Input::Propose(proposals));
         }
     }
 

@@ -50,6 +50,8 @@ pub(crate) struct InboxBatch {
     pub(crate) messages: Vec<PeerMessage>,
     /// Clients' commands, by group.
     pub(crate) proposals: BTreeMap<GroupId, Vec<Proposal>>,
+    /// No command is proposed before this time. It replaces an earlier one.
+    pub(crate) hold_proposals_until: Option<Instant>,
     /// Clients' reads.
     pub(crate) reads: Vec<(GroupId, RequestId, Instant)>,
     /// Clients' questions.
@@ -74,6 +76,7 @@ impl InboxBatch {
             || !self.completions.is_empty()
             || !self.messages.is_empty()
             || !self.proposals.is_empty()
+            || self.hold_proposals_until.is_some()
             || !self.reads.is_empty()
             || !self.questions.is_empty()
             || !self.controls.is_empty()
@@ -141,6 +144,10 @@ impl Inbox {
 
     pub(crate) fn propose(&self, group: GroupId, proposal: Proposal) {
         self.add(|batch| batch.proposals.entry(group).or_default().push(proposal));
+    }
+
+    pub(crate) fn hold_proposals(&self, until: Instant) {
+        self.add(|batch| batch.hold_proposals_until = Some(until));
     }
 
     pub(crate) fn read(&self, group: GroupId, request: RequestId, deadline: Instant) {

@@ -10,6 +10,7 @@ use crate::timeline::Timeline;
 use crate::timings::Kind;
 use bytes::Bytes;
 use std::sync::Arc;
+use std::time::Duration;
 use synod_access::{CallFuture, Context, Failure, Refused, Unknown, adds_data};
 use synod_consensus::{Change, GroupId, Instant, StoreId};
 use synod_group::limits::PAYLOAD_BYTES_MAX;
@@ -42,6 +43,11 @@ impl HostHandle {
                 self.submit(context, payload, permit, deadline, timeline)
             })),
         }
+    }
+
+    /// Lets the commands that this node submits to any group wait for this time, in their order. Zero ends an earlier wait.
+    pub fn hold_proposals(&self, time: Duration) {
+        self.shared.inbox.hold_proposals(self.shared.clock.now().after(time));
     }
 
     /// Returns the encoded command, unless there is no room for it.

@@ -139,6 +139,28 @@ pub const PIN_OWN_TIMEOUT: Duration = Duration::from_millis(400);
 /// one or two attempts.
 pub const PIN_ATTEMPTS_MAX: u32 = 4;
 
+/// How long members hold their proposals back for a backup at first, unless it ends the wait. It usually does within
+/// milliseconds. Each further attempt may take twice as long.
+pub const BARRIER_TIME_MIN: Duration = Duration::from_millis(100);
+
+/// The limit of that time, also between distant zones: well below the timeouts of clients.
+pub const BARRIER_TIME_MAX: Duration = Duration::from_secs(1);
+
+/// The rounds of pins that fit into a barrier: two for the entries on their way, two equal ones, and one to spare.
+pub const BARRIER_ROUNDS: u32 = 5;
+
+/// The barriers after which a backup goes on without being one moment.
+pub const BARRIER_ATTEMPTS_MAX: u32 = 3;
+
+/// The time between two barriers, in which the proposals that have waited are committed.
+pub const BARRIER_GAP: Duration = Duration::from_millis(100);
+
+/// How long a barrier waits for a member to accept its stream. A paused member proposes nothing anyway.
+pub const BARRIER_SETUP_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// How long a backup searches for one moment. Commits pause meanwhile, which they do for 5 s at most.
+pub const MOMENT_TIMEOUT: Duration = Duration::from_millis(3500);
+
 /// How long a service holds its changes back for a backup whose node has failed. It exceeds two [`PIN_TIMEOUT`]s.
 pub const SERVICE_PAUSE_SECONDS: i64 = 5;
 

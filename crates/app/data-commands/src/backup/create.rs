@@ -93,6 +93,16 @@ impl Create {
         let format = Format::for_cluster_version(version);
         let (backup, new_bytes) = writer.finish(cluster, format).map_err(refused)?;
         let mut report = report(&backup, new_bytes, read);
+        let manifest = backup.manifest();
+        let could_be_one_moment =
+            manifest.cluster.settings.is_some() && manifest.origin().is_cluster();
+        if could_be_one_moment && !manifest.is_one_moment && self.data_dir.is_none() {
+            eprintln!(
+                "WARNING: {} is not one moment: it may have a write without an earlier one of another service. The \
+                 cluster is overloaded, or a member has just failed. Repeat the command",
+                backup.name()
+            );
+        }
         if backup.manifest().leaves_out_files && !self.skip_files {
             eprintln!(
                 "synod: the backup {} has everything else, but only a running cluster can save its files",

@@ -14,7 +14,7 @@ const ORDERS: (u64, &str) = (17, "orders");
 const BILLING: (u64, &str) = (18, "billing");
 
 fn cluster(id: u64) -> Cluster {
-    Cluster { id, predecessor: None, consensus: Some("paxos".into()) }
+    Cluster { id, consensus: Some("paxos".into()), ..Cluster::default() }
 }
 
 /// Writes a backup whose chunks no other has.

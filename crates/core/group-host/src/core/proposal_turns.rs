@@ -16,6 +16,13 @@ impl ProposalTurns {
         self.0.is_empty()
     }
 
+    /// Lets these commands wait behind the earlier ones.
+    pub(super) fn hold(&mut self, new: Proposals) {
+        for (group, mut proposals) in new {
+            self.0.entry(group).or_default().append(&mut proposals);
+        }
+    }
+
     /// Returns what each group proposes now: the oldest commands, of about `turn_bytes`. `new` come last.
     pub(super) fn take(&mut self, mut new: Proposals, turn_bytes: usize) -> Proposals {
         for (group, mut earlier) in std::mem::take(&mut self.0) {
@@ -70,6 +77,17 @@ mod tests {
         assert!(!turns.is_empty());
         assert_eq!(requests(&turns.take(Proposals::new(), TURN_BYTES)), [(1, vec![3, 6])]);
         assert!(turns.is_empty());
+    }
+
+    #[test]
+    fn held_commands_keep_their_order() {
+        let mut turns = ProposalTurns::default();
+        turns.hold(proposals(1, 1..=2, 100));
+        turns.hold(proposals(1, [3], 100));
+        assert_eq!(
+            requests(&turns.take(proposals(1, [4], 100), TURN_BYTES)),
+            [(1, vec![1, 2, 3, 4])]
+        );
     }
 
     #[test]

@@ -17,7 +17,7 @@ use synod_access::{
     StateChunks, Stream, Unknown, chunks_of,
 };
 use synod_auth::{ACCOUNTS_PREFIX, Accounts, Realm};
-use synod_catalog::{KeySpaceRefusal, KeySpaces, Service, is_restore_pending};
+use synod_catalog::{Inherited, KeySpaceRefusal, KeySpaces, Service, is_restore_pending};
 use synod_consensus::{GroupId, StoreId};
 use synod_mvcc::{Fatal, KeyRange, Range, ReadError, Reader};
 use tokio::sync::mpsc;
@@ -48,6 +48,8 @@ pub(crate) fn backup_source(
         predecessor: record.predecessor().map(|cluster| cluster.0),
         consensus: record.consensus,
         cluster_version: version.number(),
+        defaults_version: record.kind.defaults_version(record.cluster_version.number()),
+        copies: Inherited::wanted_copies(meta)?,
         port_of: None,
         key_spaces: key_spaces.collect(),
         is_restore_pending: is_restore_pending(meta)?,

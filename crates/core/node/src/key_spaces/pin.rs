@@ -2,16 +2,21 @@
 //!
 //! # Invariants
 //! - Every commit has taken effect in all or none of the states that are returned together.
+//! - From cluster version 5, they are states of one moment (`moment.rs`), unless the result says otherwise.
 //! - A pause ends when the states are pinned. Groups that are down are not asked to pause, so they do not prolong it.
 
 mod data_groups;
+mod moment;
 mod remote;
 
 use super::META;
 use super::export::accounts_in;
+use crate::cluster_version::ClusterVersion;
 use crate::error::UnknownService;
 use crate::handle::NodeHandle;
-use crate::limits::{PIN_ATTEMPTS_MAX, PIN_OWN_TIMEOUT, PIN_RETRY_DELAY, PIN_TIMEOUT};
+use crate::limits::{
+    MOMENT_TIMEOUT, PIN_ATTEMPTS_MAX, PIN_OWN_TIMEOUT, PIN_RETRY_DELAY, PIN_TIMEOUT,
+};
 use crate::members::unreadable;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -22,6 +27,7 @@ use synod_access::{
 use synod_auth::Realm;
 use synod_catalog::{Pinning, Service, unknown_service};
 use synod_consensus::GroupId;
+use synod_group_host::BOOTSTRAP_GROUPS;
 use synod_mvcc::Reader;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -52,6 +58,10 @@ impl Contents {
             (self.services_in_pause().map(|it| it.1), self.data_groups.values().flatten().copied());
         self.key_spaces().chain(services).chain(data).collect()
     }
+
+    fn has_same_groups_as(&self, other: &Self) -> bool {
+        self.groups() == other.groups() && self.data_groups == other.data_groups
+    }
 }
 
 fn is_pinned_in_pause(service: &Service) -> bool {
@@ -60,15 +70,16 @@ fn is_pinned_in_pause(service: &Service) -> bool {
 
 /// The states that one attempt has pinned.
 struct Pins {
-    keys: Option<Reader>,
+    /// The groups that every member hosts.
+    own: BTreeMap<GroupId, Reader>,
     /// Key spaces and data groups.
     placed: BTreeMap<GroupId, Box<dyn PinnedState>>,
-    services: BTreeMap<GroupId, Reader>,
+    is_one_moment: bool,
 }
 
 impl Pins {
     fn has(&self, group: GroupId) -> bool {
-        self.placed.contains_key(&group) || self.services.contains_key(&group)
+        self.placed.contains_key(&group) || self.own.contains_key(&group)
     }
 }
 
@@ -78,17 +89,23 @@ impl NodeHandle {
         self,
         skipped: Vec<&'static str>,
     ) -> Result<PinnedCluster, Failure> {
+        let mut seeks_moment = true;
         for attempt in 1..=PIN_ATTEMPTS_MAX {
             let before = self.contents(&skipped).await?;
             let available = self.drain_each(before.groups()).await;
-            let pins = self.pin_in_pause(&before, &available).await?;
+            // The last attempt takes what it gets.
+            seeks_moment &= attempt < PIN_ATTEMPTS_MAX;
+            let Some(pins) = self.pin_in_pause(&before, &available, seeks_moment).await? else {
+                seeks_moment = false;
+                continue;
+            };
             // A group that was created meanwhile was not paused, and may have the other half of a commit.
             let mut after = self.contents(&skipped).await?;
             // A restore may have ended after its files were pinned.
             after.source.is_restore_pending |= before.source.is_restore_pending;
-            let is_whole = after.groups().is_subset(&before.groups())
+            let is_whole = after.has_same_groups_as(&before)
                 && after.groups().intersection(&available).all(|group| pins.has(*group));
-            if pins.keys.is_some() && (is_whole || attempt == PIN_ATTEMPTS_MAX) {
+            if pins.has(GroupId::DEFAULT) && (is_whole || attempt == PIN_ATTEMPTS_MAX) {
                 return self.complete(after, pins).await;
             }
             sleep(PIN_RETRY_DELAY).await;
@@ -114,7 +131,8 @@ impl NodeHandle {
 
     /// Adds the accounts, and the groups that need no pause.
     async fn complete(&self, contents: Contents, mut pins: Pins) -> Result<PinnedCluster, Failure> {
-        let (source, meta) = (contents.source, self.reader(&META)?);
+        let source = contents.source;
+        let meta = pins.own.remove(&GroupId::META).map_or_else(|| self.reader(&META), Ok)?;
         let key_space = |settings: &KeySpaceSettings| {
             let accounts =
                 accounts_in(Realm::KeySpace(settings.group), &meta).map_err(unreadable)?;
@@ -124,15 +142,22 @@ impl NodeHandle {
         let key_spaces = source.key_spaces.iter().map(key_space).collect::<Result<_, Failure>>()?;
         let mut services = Vec::new();
         for (service, group) in contents.services {
-            let state = match is_pinned_in_pause(service) {
-                true => pins.services.remove(&group),
-                false => self.pin_with_retries(group).await,
-            };
+            let mut state = pins.own.remove(&group);
+            if state.is_none() && !is_pinned_in_pause(service) {
+                state = self.pin_with_retries(group).await;
+            }
             let data = contents.data_groups[&group].iter().filter(|_| state.is_some());
             let data = data.map(|it| (*it, pins.placed.remove(it))).collect();
             services.push(PinnedService { service, state: state.ok_or(UNAVAILABLE), data });
         }
-        Ok(PinnedCluster { source, keys: pins.keys.ok_or(UNAVAILABLE)?, key_spaces, services })
+        Ok(PinnedCluster {
+            source,
+            is_one_moment: pins.is_one_moment,
+            accounts: accounts_in(Realm::Cluster, &meta).map_err(unreadable)?,
+            keys: pins.own.remove(&GroupId::DEFAULT).ok_or(UNAVAILABLE)?,
+            key_spaces,
+            services,
+        })
     }
 
     async fn pin_with_retries(&self, group: GroupId) -> Option<Reader> {
@@ -155,34 +180,48 @@ impl NodeHandle {
         drains.join_all().await.into_iter().flatten().collect()
     }
 
-    /// Returns only states of groups in which the pause has lasted, and that of the default key space.
+    /// Returns only states of groups in which the pause has lasted, and of those that need none. `None` if the search for one
+    /// moment has used up the pause.
     async fn pin_in_pause(
         &self,
         contents: &Contents,
         groups: &BTreeSet<GroupId>,
-    ) -> Result<Pins, Failure> {
+        seeks_moment: bool,
+    ) -> Result<Option<Pins>, Failure> {
         let pause = self.transactions().pause(groups.iter().copied().collect()).await?;
-        let is_drained = |group: &GroupId| pause.drained.contains(group);
-        let (mut keys, mut placed) = tokio::join!(
+        let paused = contents.groups();
+        let has_all = paused.iter().all(|group| pause.drained.contains(group));
+        let pins = if seeks_moment && has_all && self.cluster_version() >= ClusterVersion::V5 {
+            timeout(MOMENT_TIMEOUT, self.pin_one_moment(contents)).await.ok().flatten()
+        } else {
+            Some(self.pin_in_turn(contents, &pause.drained).await)
+        };
+        let lasted = self.transactions().resume(pause).await?;
+        let Some(mut pins) = pins else { return Ok(None) };
+        for group in paused.iter().filter(|group| !lasted.contains(group)) {
+            pins.own.remove(group);
+            pins.placed.remove(group);
+        }
+        Ok(Some(pins))
+    }
+
+    /// Pins the services after the keys, so that the backup at least has the objects that keys mention.
+    async fn pin_in_turn(&self, contents: &Contents, drained: &[GroupId]) -> Pins {
+        let is_drained = |group: &GroupId| drained.contains(group);
+        let (mut own, mut placed) = tokio::join!(
             self.pin_own([GroupId::DEFAULT]),
             self.pin_anywhere(contents.key_spaces().filter(is_drained).collect())
         );
-        // After the keys, so that the backup has the objects that they mention.
-        let (drained, mut services): (Vec<_>, _) = (
-            contents.services_in_pause().filter(|it| is_drained(&it.1)).collect(),
-            BTreeMap::new(),
-        );
-        for (service, group) in drained {
+        let services: Vec<_> =
+            contents.services_in_pause().filter(|it| is_drained(&it.1)).collect();
+        for (service, group) in services {
             let data = contents.data_groups[&group].iter().copied().filter(is_drained).collect();
             if let Some((state, data)) = self.pin_service(service, group, data).await {
-                services.insert(group, state);
+                own.insert(group, state);
                 placed.extend(data);
             }
         }
-        let lasted = self.transactions().resume(pause).await?;
-        placed.retain(|group, _| lasted.contains(group));
-        services.retain(|group, _| lasted.contains(group));
-        Ok(Pins { keys: keys.remove(&GroupId::DEFAULT), placed, services })
+        Pins { own, placed, is_one_moment: false }
     }
 
     /// Prefers this node's replicas, unless they lag.
@@ -222,7 +261,7 @@ impl NodeHandle {
                 Some((group, state))
             }
         };
-        let wanted = groups.into_iter().filter(|it| *it == GroupId::DEFAULT || serves(it));
+        let wanted = groups.into_iter().filter(|it| BOOTSTRAP_GROUPS.contains(it) || serves(it));
         let confirmations: JoinSet<_> = wanted.map(confirm).collect();
         confirmations.join_all().await.into_iter().flatten().collect()
     }

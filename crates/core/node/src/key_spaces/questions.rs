@@ -32,6 +32,8 @@ pub(crate) enum Question {
     Sizes(Vec<GroupId>),
     /// Remove me from this group, if you lead it and it fits into this room. From cluster version 5.
     Remove { group: GroupId, room_bytes: u64 },
+    /// Hold your proposals back when I say so. From cluster version 5.
+    Barrier,
 }
 
 pub(super) fn encode_groups<'a>(out: &'a mut Writer, groups: &[GroupId]) -> &'a mut Writer {
@@ -54,6 +56,7 @@ impl Question {
             Self::RequireRights(group, version) => out.u8(6).u64(group.0).varint(*version),
             Self::Sizes(groups) => encode_groups(out.u8(7), groups),
             Self::Remove { group, room_bytes } => out.u8(8).u64(group.0).varint(*room_bytes),
+            Self::Barrier => out.u8(9),
         };
         out.into_bytes()
     }
@@ -72,6 +75,7 @@ impl Question {
             6 => Ok(Self::RequireRights(GroupId(fields.u64()?), fields.varint()?)),
             7 => decode_groups(&mut fields).map(Self::Sizes),
             8 => Ok(Self::Remove { group: GroupId(fields.u64()?), room_bytes: fields.varint()? }),
+            9 => Ok(Self::Barrier),
             other => Err(DecodeError::UnknownTag("question about replicas", other.into())),
         }
     }
@@ -114,9 +118,12 @@ impl NodeHandle {
             Question::PortIsFree(port) => vec![u8::from(self.can_listen_on(port).await)].into(),
             Question::Export(group) => return self.send_state(group, stream).await,
             Question::Pin(groups) => return self.pin_for(groups, stream).await,
+            Question::Barrier => return self.raise_barrier_for(stream).await,
             Question::Leaders => self.own_leaders().encode(),
             Question::Sizes(groups) => self.encode_sizes(&groups),
-            Question::Remove { group, room_bytes } => self.answer_removal(from, group, room_bytes).await,
+            Question::Remove { group, room_bytes } => {
+                self.answer_removal(from, group, room_bytes).await
+            }
             Question::RequireRights(group, version) => {
                 vec![u8::from(self.require_in(group, version).await.is_ok())].into()
             }
@@ -133,7 +140,8 @@ mod tests {
     /// The bytes of the format's description.
     #[test]
     fn questions_keep_their_format() {
-        let samples: [(_, &[u8]); 8] = [
+        let samples: [(_, &[u8]); 9] = [
+            (Question::Barrier, b"\x09"),
             (Question::Report, b"\x01"),
             (Question::PortIsFree(4001), b"\x02\xa1\x1f"),
             (Question::Export(GroupId(17)), b"\x03\x11\0\0\0\0\0\0\0"),
@@ -141,7 +149,10 @@ mod tests {
             (Question::Leaders, b"\x05"),
             (Question::RequireRights(GroupId(17), 300), b"\x06\x11\0\0\0\0\0\0\0\xac\x02"),
             (Question::Sizes(vec![GroupId(17)]), b"\x07\x01\x11\0\0\0\0\0\0\0"),
-            (Question::Remove { group: GroupId(17), room_bytes: 300 }, b"\x08\x11\0\0\0\0\0\0\0\xac\x02"),
+            (
+                Question::Remove { group: GroupId(17), room_bytes: 300 },
+                b"\x08\x11\0\0\0\0\0\0\0\xac\x02",
+            ),
         ];
         for (question, bytes) in samples {
             assert_eq!(question.encode(), bytes);

@@ -79,10 +79,18 @@ pub(super) async fn save(
     Ok((written(writer, source), Read::default()))
 }
 
-pub(super) fn written(writer: BackupWriter, source: pb::Cluster) -> Written {
+pub(super) fn written(mut writer: BackupWriter, source: pb::Cluster) -> Written {
+    if source.is_one_moment {
+        writer.note_one_moment();
+    }
+    let settings = synod_backup::ClusterSettings {
+        defaults_version: source.defaults_version,
+        copies: source.copies,
+    };
+    let settings = settings.at_version(source.version);
     let predecessor = Some(source.predecessor).filter(|id| *id != 0);
     let consensus = Some(source.consensus).filter(|name| !name.is_empty());
-    let origin = synod_backup::Cluster { id: source.id, predecessor, consensus };
+    let origin = synod_backup::Cluster { id: source.id, predecessor, consensus, settings };
     (writer, origin, source.version)
 }
 

@@ -6,7 +6,7 @@ use crate::backup::refused;
 use std::path::Path;
 use synod_access::KeySpaceSettings;
 use synod_auth::Accounts;
-use synod_backup::{BackupDirectory, BackupWriter, Cluster};
+use synod_backup::{BackupDirectory, BackupWriter};
 use synod_catalog::{LabelledGroup, Service, StreamGroups};
 use synod_cli::problem::Problem;
 use synod_consensus::GroupId;
@@ -54,9 +54,7 @@ pub(super) async fn save(
             writer.leave_out_files();
         }
     }
-    let consensus = Some(source.consensus.to_string());
-    let cluster = Cluster { id: source.cluster, predecessor: source.predecessor, consensus };
-    Ok((writer, cluster, source.cluster_version))
+    Ok((writer, synod_backup_server::cluster_of(&source), source.cluster_version))
 }
 
 /// Stores the group of a service, which every member should have.

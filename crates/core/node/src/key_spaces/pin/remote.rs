@@ -1,6 +1,7 @@
 //! States that other members pin for a backup. One byte stream to a member carries all of its states, and they stay pinned
 //! while that stream lives. `docs/format/peer-services.md` has the messages.
 
+use crate::cluster_version::ClusterVersion;
 use crate::handle::NodeHandle;
 use crate::key_spaces::export::send_chunks;
 use crate::key_spaces::questions::{Question, decode_groups, encode_groups};
@@ -15,7 +16,7 @@ use std::io;
 use std::pin::pin;
 use synod_access::{Failure, InboundStream, PinnedState, StateChunks, Stream, Unknown, chunks_of};
 use synod_codec::{Reader, Writer};
-use synod_consensus::{GroupId, StoreId};
+use synod_consensus::{GroupId, LogIndex, StoreId};
 use synod_mvcc::DeltaRequest;
 use tokio::sync::mpsc::{self, Receiver, Sender};
 use tokio::task::JoinSet;
@@ -41,11 +42,15 @@ impl NodeHandle {
             && let Some(answer) = asked.join_next().await
         {
             let Ok(Ok(Ok((answer, stream)))) = answer else { continue };
-            let Ok(found) = decode_groups(&mut Reader::new(answer)) else { continue };
+            let mut fields = Reader::new(answer);
+            let Ok(found) = decode_groups(&mut fields) else { continue };
             let (host, fetches) = mpsc::channel(1);
-            for group in found.into_iter().filter(|group| groups.contains(group)) {
-                let state = RemoteState { group, host: host.clone() };
-                pinned.entry(group).or_insert(Box::new(state));
+            for group in found {
+                let position = fields.varint().ok().map(LogIndex);
+                if groups.contains(&group) {
+                    let state = RemoteState { group, position, host: host.clone() };
+                    pinned.entry(group).or_insert(Box::new(state));
+                }
             }
             tokio::spawn(Connection::over(stream).run(fetches));
         }
@@ -71,6 +76,11 @@ impl NodeHandle {
     ) -> io::Result<()> {
         let (mut pinned, mut answer) = (self.pin_own(groups).await, Writer::new());
         encode_groups(&mut answer, &pinned.keys().copied().collect::<Vec<_>>());
+        if self.cluster_version() >= ClusterVersion::V5 {
+            for state in pinned.values() {
+                answer.varint(state.applied().0);
+            }
+        }
         timeout(ANSWER_TIMEOUT, send(&mut stream, &answer.into_bytes())).await??;
         loop {
             let request = receive(&mut stream, REPLICAS_MESSAGE_BYTES_MAX);
@@ -93,11 +103,16 @@ impl NodeHandle {
 #[derive(Debug)]
 struct RemoteState {
     group: GroupId,
+    position: Option<LogIndex>,
     /// The connection ends with the last of these.
     host: Sender<(Bytes, ChunkSender)>,
 }
 
 impl PinnedState for RemoteState {
+    fn position(&self) -> Option<LogIndex> {
+        self.position
+    }
+
     fn chunks(self: Box<Self>) -> StateChunks {
         self.fetch(&[])
     }

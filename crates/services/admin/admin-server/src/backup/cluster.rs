@@ -91,12 +91,12 @@ impl ClusterExport {
 
     async fn send_states(
         &self,
-        PinnedCluster { keys, key_spaces, services, .. }: PinnedCluster,
+        PinnedCluster { accounts, keys, key_spaces, services, .. }: PinnedCluster,
         description: pb::Cluster,
     ) -> Result<(), Status> {
         let first = pb::ExportResponse {
             header: Some(header::at(&self.call, keys.revision())),
-            accounts: self.call.access.read_accounts(account_records).await.map_err(failure)?,
+            accounts: account_records(&accounts),
             cluster: Some(description),
             ..pb::ExportResponse::default()
         };
@@ -165,6 +165,7 @@ impl ClusterExport {
 /// Tells the client which states follow. Fails before any is sent if the backup would lack a service.
 fn describe(pinned: &PinnedCluster, reads_services: bool) -> Result<pb::Cluster, Status> {
     let mut described = cluster(pinned.source.clone());
+    described.is_one_moment = pinned.is_one_moment;
     for &(service, _) in pinned.source.services.iter().filter(|(it, _)| !it.has_chunks()) {
         let saved = pinned.services.iter().find(|it| it.service == service);
         if let Some(Err(cause)) = saved.map(|it| &it.state) {
