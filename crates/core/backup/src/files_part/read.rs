@@ -3,12 +3,11 @@
 use super::FileRecord;
 use super::record::Extent;
 use crate::read::{damaged, or_error, read_chunk, read_records};
-use crate::repository::OpenPoint;
+use crate::repository::{OpenPoint, Prefetcher};
 use crate::{Backup, BackupError, ChunkName, Verifier};
 use bytes::Bytes;
 use std::collections::{BTreeSet, VecDeque};
 use std::path::PathBuf;
-use std::sync::Arc;
 
 /// The number of shared chunks that a reader keeps, each below 2 MiB. Neighbouring objects are spread over the chunks of as
 /// many backups as have added some of them.
@@ -18,7 +17,7 @@ const CACHED_CHUNKS_MAX: usize = 64;
 #[derive(Debug)]
 pub struct FileBytes {
     directory: PathBuf,
-    point: Option<Arc<OpenPoint>>,
+    in_store: Option<Prefetcher>,
     /// The most recently used one first.
     cached: VecDeque<(ChunkName, Bytes)>,
 }
@@ -71,9 +70,14 @@ impl Backup {
     /// A reader of the bytes of its objects.
     #[must_use]
     pub fn file_bytes(&self) -> FileBytes {
+        self.bytes_of_files(|_| false)
+    }
+
+    /// A reader that fetches the bytes of the wanted objects ahead. Read exactly these, in the order of their records.
+    pub fn bytes_of_files(&self, is_wanted: impl Fn(&FileRecord) -> bool) -> FileBytes {
         FileBytes {
             directory: self.directory.clone(),
-            point: self.point.clone(),
+            in_store: self.point.as_ref().map(|point| point.plan_files(&is_wanted)),
             cached: VecDeque::new(),
         }
     }
@@ -101,8 +105,8 @@ impl FileBytes {
     }
 
     fn read(&mut self, extent: &Extent) -> Result<Bytes, BackupError> {
-        if let Some(point) = &self.point {
-            return point.read_extent(extent);
+        if let Some(objects) = &mut self.in_store {
+            return objects.read(extent);
         }
         let at = self.cached.iter().position(|(name, _)| *name == extent.chunk);
         let content = match at.and_then(|at| self.cached.remove(at)) {

@@ -1,15 +1,14 @@
 //! The folder of one cluster, and the reading of its chunks.
 
+use super::cache::{Cache, Need};
 use super::key::Unreadable;
+use super::progress::Counters;
 use super::store::Pending;
 use super::{RecoveryKey, Store};
 use crate::chunk::{FILE_DATA_DIRECTORY, hexadecimal};
-use crate::files_part::{Extent, SHARED_CHUNK_BYTES};
 use crate::{BackupError, ChunkName};
 use bytes::Bytes;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::fs::File;
-use std::os::unix::fs::FileExt;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use synod_codec::{DecodeError, Reader, Writer};
 
@@ -18,9 +17,6 @@ pub(super) const REQUESTS_MAX: usize = 16;
 
 /// The size of their chunks above which no further one begins.
 pub(super) const REQUEST_BYTES_MAX: u64 = 16 << 20;
-
-/// The part of the free space for temporary files that a restore uses.
-const CACHE_SHARE_DIVISOR: u64 = 4;
 
 /// In a store, a chunk's name has the sequence of the attempt that wrote it, and a digest of its content.
 impl ChunkName {
@@ -31,11 +27,6 @@ impl ChunkName {
 
     pub(super) fn digest(&self) -> [u8; 24] {
         *self.sha256().last_chunk().expect("a name has 32 bytes")
-    }
-
-    /// Whether it can have the bytes of several objects.
-    pub(super) fn may_be_shared(&self) -> bool {
-        self.length() < 2 * SHARED_CHUNK_BYTES
     }
 
     pub(super) fn write(&self, out: &mut Writer) {
@@ -54,22 +45,14 @@ pub(super) struct Folder {
     pub(super) store: Store,
     pub(super) key: RecoveryKey,
     pub(super) cluster: u64,
+    pub(super) progress: Counters,
     damaged: Mutex<BTreeSet<ChunkName>>,
     cache: Mutex<Option<Cache>>,
 }
 
-/// Small chunks in a temporary file without a name. They were written by time, and a restore reads them by key, so it returns to
-/// each many times.
+/// A chunk that is on its way. It has no request if the cache has it.
 #[derive(Debug)]
-struct Cache {
-    file: File,
-    offsets: BTreeMap<ChunkName, u64>,
-    end: u64,
-    bytes_max: u64,
-}
-
-/// A chunk that is on its way.
-pub(super) struct Download(ChunkName, Pending<Option<Bytes>>);
+pub(super) struct Download(ChunkName, Option<Pending<Option<Bytes>>>);
 
 impl Folder {
     pub(super) fn new(store: &Store, key: &RecoveryKey, cluster: u64) -> Arc<Self> {
@@ -77,18 +60,18 @@ impl Folder {
             store: store.clone(),
             key: key.clone(),
             cluster,
+            progress: Counters::default(),
             damaged: Mutex::default(),
             cache: Mutex::default(),
         })
     }
 
-    /// Without a temporary file, reads are only slower.
-    pub(super) fn begin_caching(&self) {
-        *lock(&self.cache) = tempfile::tempfile().ok().map(|file| {
-            let free =
-                rustix::fs::fstatvfs(&file).map_or(0, |it| it.f_bavail.saturating_mul(it.f_frsize));
-            Cache { file, offsets: BTreeMap::new(), end: 0, bytes_max: free / CACHE_SHARE_DIVISOR }
-        });
+    pub(super) fn set_cache(&self, cache: Option<Cache>) {
+        *lock(&self.cache) = cache;
+    }
+
+    pub(super) fn with_cache<T>(&self, work: impl FnOnce(&mut Cache) -> T) -> Option<T> {
+        lock(&self.cache).as_mut().map(work)
     }
 
     pub(super) fn chunks_folder(&self) -> String {
@@ -113,13 +96,32 @@ impl Folder {
     }
 
     pub(super) fn request(&self, chunk: ChunkName) -> Download {
-        Download(chunk, self.store.get(&self.object_of(chunk.sha256()), chunk.length()))
+        let is_cached = self.with_cache(|cache| cache.has(&chunk)) == Some(true);
+        Download(chunk, (!is_cached).then(|| self.get(chunk)))
     }
 
-    pub(super) fn receive(
+    fn get(&self, chunk: ChunkName) -> Pending<Option<Bytes>> {
+        self.store.get(&self.object_of(chunk.sha256()), chunk.length())
+    }
+
+    pub(super) fn receive(&self, download: Download) -> Result<Bytes, BackupError> {
+        let chunk = download.0;
+        let content = self.receive_uncached(download)?;
+        self.with_cache(|cache| cache.add(&chunk, &content, Need::OnlyIfRepeated));
+        Ok(content)
+    }
+
+    /// Like [`Folder::receive`], but adds nothing to the cache.
+    pub(super) fn receive_uncached(
         &self,
         Download(chunk, response): Download,
     ) -> Result<Bytes, BackupError> {
+        if response.is_none()
+            && let Some(content) = self.with_cache(|cache| cache.read(&chunk, &self.key)).flatten()
+        {
+            return Ok(content);
+        }
+        let response = response.unwrap_or_else(|| self.get(chunk));
         let sealed = response.wait()?.ok_or_else(|| self.note_damage(chunk, &"it is missing"))?;
         let content = self.key.open(&self.object_of(chunk.sha256()), sealed.into()).ok();
         let content = content.filter(|it| it.len() as u64 == chunk.length());
@@ -140,14 +142,6 @@ impl Folder {
         })
     }
 
-    pub(super) fn read_extent(&self, extent: &Extent) -> Result<Bytes, BackupError> {
-        if let Some(cached) = lock(&self.cache).as_ref().and_then(|cache| cache.read(extent)) {
-            return Ok(cached);
-        }
-        let content = self.receive_and_cache(self.request(extent.chunk))?;
-        Ok(content.slice(extent.offset as usize..).slice(..extent.length as usize))
-    }
-
     /// Reads chunks side by side, and returns those that are damaged or missing.
     pub(super) fn check(
         &self,
@@ -163,39 +157,8 @@ impl Folder {
             }
             let Some(download) = open.pop_front() else { return Ok(damage) };
             let chunk = download.0;
-            damage.extend(
-                unless_store_fails(self.receive_and_cache(download))?.err().map(|it| (chunk, it)),
-            );
+            damage.extend(unless_store_fails(self.receive(download))?.err().map(|it| (chunk, it)));
         }
-    }
-
-    fn receive_and_cache(&self, download: Download) -> Result<Bytes, BackupError> {
-        let (chunk, content) = (download.0, self.receive(download)?);
-        if let Some(cache) = lock(&self.cache).as_mut().filter(|_| chunk.may_be_shared()) {
-            cache.add(chunk, &content);
-        }
-        Ok(content)
-    }
-}
-
-impl Cache {
-    fn add(&mut self, chunk: ChunkName, content: &[u8]) {
-        if self.end + chunk.length() > self.bytes_max {
-            (self.offsets, self.end) = (BTreeMap::new(), 0);
-        }
-        if self.file.write_all_at(content, self.end).is_ok() {
-            self.offsets.insert(chunk, self.end);
-            self.end += chunk.length();
-        }
-    }
-
-    fn read(&self, extent: &Extent) -> Option<Bytes> {
-        let (start, mut bytes) =
-            (self.offsets.get(&extent.chunk)?, vec![0; extent.length as usize]);
-        self.file
-            .read_exact_at(&mut bytes, start + u64::from(extent.offset))
-            .ok()
-            .map(|()| bytes.into())
     }
 }
 
@@ -209,6 +172,6 @@ pub(super) fn unless_store_fails<T>(
     }
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -33,8 +33,11 @@ impl FileRecord {
     /// The number of bytes of this blob that it has; `None` if it is not of this blob.
     #[must_use]
     pub fn bytes_of(&self, blob: BlobId) -> Option<u64> {
-        matches!(self.content, Content::Object(own, _) if own == blob)
-            .then(|| self.extents().iter().map(|it| u64::from(it.length)).sum())
+        matches!(self.content, Content::Object(own, _) if own == blob).then(|| self.stored_bytes())
+    }
+
+    pub(super) fn stored_bytes(&self) -> u64 {
+        self.extents().iter().map(|extent| u64::from(extent.length)).sum()
     }
 
     /// Whether an object of this size shares its chunk with others.
@@ -102,6 +105,14 @@ impl EarlierFiles {
             }
             _ => Ok(None),
         }
+    }
+
+    /// Whether there is a record from this key on, which must not be lower than the one before.
+    ///
+    /// # Errors
+    /// It cannot be read.
+    pub fn reaches(&mut self, key: &[u8]) -> Result<bool, BackupError> {
+        Ok(self.0.seek(key)?.is_some())
     }
 }
 

@@ -1,15 +1,16 @@
 //! Chooses a point, and reads it like a backup in a directory.
 
+use super::cache::Cache;
 use super::chunks::Folder;
 use super::group::{Needed, add_span};
 use super::point::{FILES, Groups, Kind, Point, utc_ms};
+use super::prefetch::{Prefetcher, Repeats};
 use super::runs::{Overlay, decode_all};
-use super::{PointName, RecoveryKey, Store};
-use crate::files_part::Extent;
+use super::{PointName, RecoveryKey, RestoreProgress, Store};
 use crate::read::{Wanted, or_error};
 use crate::{Backup, BackupError, ChunkName, FileRecord, Record};
-use bytes::Bytes;
 use std::collections::{BTreeSet, VecDeque};
+use std::path::Path;
 use std::sync::Arc;
 use synod_codec::DecodeError;
 use synod_mvcc::SavedBatches;
@@ -62,13 +63,58 @@ impl Store {
         }
         let Point { name, manifest, groups } = chosen?;
         let folder = Folder::new(self, key, name.cluster);
-        folder.begin_caching();
+        folder.set_cache(Cache::temporary());
         let point = Some(Arc::new(OpenPoint { folder, groups }));
         Ok(Backup { directory: self.location().into(), name: name.to_string(), manifest, point })
     }
 }
 
+/// An estimate of what a restore writes, in bytes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct RestoreSize {
+    /// Everything but the contents of files.
+    pub groups_bytes: u64,
+    /// The largest group, without messages.
+    pub largest_group_bytes: u64,
+    /// The contents of files.
+    pub files_bytes: u64,
+}
+
 impl Backup {
+    /// Whether it is in a store, not in a directory.
+    #[must_use]
+    pub fn is_in_store(&self) -> bool {
+        self.point.is_some()
+    }
+
+    /// Lets reads wait for minutes while its store fails.
+    pub fn be_patient(&self) {
+        self.point.iter().for_each(|point| point.folder.store.be_patient());
+    }
+
+    /// Keeps what it downloads in an existing directory instead of a temporary one, and uses what is there. It leaves
+    /// `reserve_bytes` of that disk free.
+    pub fn cache_in(&self, directory: &Path, reserve_bytes: u64) {
+        if let Some(point) = &self.point {
+            point.folder.set_cache(Some(Cache::open(directory, reserve_bytes)));
+        }
+    }
+
+    /// Reads the indexes of a backup in a store; `None` for one in a directory.
+    ///
+    /// # Errors
+    /// The store fails. Damage is left for the restore to report.
+    pub fn restore_size(&self) -> Result<Option<RestoreSize>, BackupError> {
+        self.point.as_ref().map(|point| point.restore_size()).transpose()
+    }
+
+    /// How far the reading of about `total_bytes` has come; `None` for a backup in a directory.
+    #[must_use]
+    pub fn progress(&self, total_bytes: u64) -> Option<RestoreProgress> {
+        let folder = &self.point.as_ref()?.folder;
+        Some(folder.progress.of(total_bytes, folder.store.last_cause()))
+    }
+
     /// The cluster's own keys and settings. Only an encrypted backup has any.
     ///
     /// # Errors
@@ -119,52 +165,79 @@ impl OpenPoint {
             .ok_or(DecodeError::Invalid("a group without a state"))?
             .record();
         let needed = Needed::of(&self.folder, &self.groups, group)?;
-        self.prepare_spans(group, &needed, &is_wanted)?;
+        let mut spans = self.plan_spans(group, &needed, &is_wanted)?;
         let runs =
             [Kind::History, Kind::Records].map(|kind| self.groups.runs((group, kind))).concat();
-        let others = Overlay::of(&self.folder, &runs)?;
+        let folder = Arc::clone(&self.folder);
+        let others = Overlay::of(&self.folder, &runs)?.inspect(move |record| {
+            let bytes = record.as_ref().map_or(0, |(key, value)| key.len() + value.len());
+            folder.progress.add_done(bytes as u64);
+        });
         let batches = self.table((group, Kind::Batches))?.index().flat_map(move |span| {
-            let batches = span
-                .and_then(|span| self.batches_of(&span, &|key| needed.has(key) && is_wanted(key)));
+            let batches = span.and_then(|span| {
+                batches_of(&mut spans, &span, &|key| needed.has(key) && is_wanted(key))
+            });
             or_error(batches.map(|it| it.into_iter().map(Ok)))
         });
         Ok(others.chain(batches).chain([Ok(state)]))
     }
 
-    /// Checks that every offset has its batch, and fetches the small chunks side by side.
-    fn prepare_spans(
+    /// Checks that every offset has its batch, and returns the reader of the wanted spans.
+    fn plan_spans(
         &self,
         group: u64,
         needed: &Needed,
         is_wanted: &Wanted,
-    ) -> Result<(), BackupError> {
-        let (mut saved, mut shared) = (SavedBatches::default(), BTreeSet::new());
+    ) -> Result<Prefetcher, BackupError> {
+        let mut saved = SavedBatches::default();
+        let mut spans = Prefetcher::new(&self.folder, Repeats::Everything);
         for span in self.table((group, Kind::Batches))?.index() {
             let span = span?;
             add_span(&mut saved, &span)?;
             if needed.has(&span.key) && is_wanted(&span.key) {
-                shared.extend(
-                    span.extents().iter().map(|it| it.chunk).filter(ChunkName::may_be_shared),
-                );
+                spans.plan(span.extents());
+            } else {
+                self.folder.progress.add_skipped(span.stored_bytes());
             }
         }
         if needed.0.iter().any(|(id, offsets)| !saved.gaps(*id, offsets.clone()).is_empty()) {
             return Err(DecodeError::Invalid("a partition that lacks batches").into());
         }
-        self.check(shared)?.pop().map_or(Ok(()), |(_, error)| Err(error))
+        Ok(spans)
     }
 
-    fn batches_of(
-        &self,
-        span: &FileRecord,
-        is_wanted: &dyn Fn(&[u8]) -> bool,
-    ) -> Result<VecDeque<Record>, BackupError> {
-        let extents = span.extents().iter().filter(|_| is_wanted(&span.key));
-        let content =
-            extents.map(|it| self.read_extent(it)).collect::<Result<Vec<_>, _>>()?.concat();
-        let mut batches = decode_all(content.into(), |input| Ok((input.bytes()?, input.bytes()?)))?;
-        batches.retain(|(key, _)| is_wanted(key));
-        Ok(batches)
+    /// The reader of the wanted objects, which must be read in the order of their records.
+    pub(crate) fn plan_files(&self, is_wanted: &dyn Fn(&FileRecord) -> bool) -> Prefetcher {
+        let mut objects = Prefetcher::new(&self.folder, Repeats::Nothing);
+        // Their reader meets the same errors.
+        for record in self.file_records().flatten() {
+            if is_wanted(&record) {
+                objects.plan(record.extents());
+            } else {
+                self.folder.progress.add_skipped(record.stored_bytes());
+            }
+        }
+        objects
+    }
+
+    fn restore_size(&self) -> Result<RestoreSize, BackupError> {
+        let mut size = RestoreSize::default();
+        for (&(group, kind), table) in &self.groups.tables {
+            size.groups_bytes += table.bytes();
+            size.largest_group_bytes = size.largest_group_bytes.max(table.bytes());
+            if !kind.is_index() {
+                continue;
+            }
+            let records = or_error(self.table((group, kind)).map(Overlay::index));
+            let bytes = records.map(|record| Ok(record?.stored_bytes())).sum();
+            let bytes: u64 = super::chunks::unless_store_fails(bytes)?.unwrap_or(0);
+            if kind == Kind::Files {
+                size.files_bytes += bytes;
+            } else {
+                size.groups_bytes += bytes;
+            }
+        }
+        Ok(size)
     }
 
     pub(crate) fn accounts(&self, group: u64) -> Result<Vec<Record>, BackupError> {
@@ -173,10 +246,6 @@ impl OpenPoint {
 
     pub(crate) fn file_records(&self) -> impl Iterator<Item = Result<FileRecord, BackupError>> {
         or_error(self.table(FILES).map(Overlay::index))
-    }
-
-    pub(crate) fn read_extent(&self, extent: &Extent) -> Result<Bytes, BackupError> {
-        self.folder.read_extent(extent)
     }
 
     /// Reads chunks, and returns those that are damaged or missing.
@@ -190,4 +259,16 @@ impl OpenPoint {
     fn table(&self, table: (u64, Kind)) -> Result<Overlay, BackupError> {
         Overlay::of(&self.folder, self.groups.runs(table))
     }
+}
+
+fn batches_of(
+    spans: &mut Prefetcher,
+    span: &FileRecord,
+    is_wanted: &dyn Fn(&[u8]) -> bool,
+) -> Result<VecDeque<Record>, BackupError> {
+    let extents = span.extents().iter().filter(|_| is_wanted(&span.key));
+    let content = extents.map(|extent| spans.read(extent)).collect::<Result<Vec<_>, _>>()?.concat();
+    let mut batches = decode_all(content.into(), |input| Ok((input.bytes()?, input.bytes()?)))?;
+    batches.retain(|(key, _)| is_wanted(key));
+    Ok(batches)
 }

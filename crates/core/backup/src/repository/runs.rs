@@ -14,6 +14,9 @@ use synod_mvcc::{DeltaPiece, RecordChange};
 /// So many runs of one level are merged into one of the next. A day of points then leaves at most 28, and rewrites a change thrice.
 const MERGED_RUNS: usize = 8;
 
+/// The chunks of one run that are requested before they are read, to hide the latency of the store. Each has about 1 MiB.
+const CHUNKS_AHEAD_MAX: usize = 8;
+
 /// The level of a run with all records of its table.
 const BASE_LEVEL: u8 = u8::MAX;
 
@@ -188,8 +191,8 @@ struct RunReader {
     changes: VecDeque<RecordChange>,
     /// Each with its last key.
     chunks: VecDeque<(Bytes, ChunkName)>,
-    /// The first of them, if it was requested.
-    ahead: Option<Download>,
+    /// The first of them, as far as they were requested.
+    ahead: VecDeque<Download>,
 }
 
 impl RunReader {
@@ -200,10 +203,13 @@ impl RunReader {
             let Some((last, chunk)) = self.chunks.pop_front_if(|_| self.changes.is_empty()) else {
                 return Ok(());
             };
-            let ahead = self.ahead.take();
+            let ahead = self.ahead.pop_front();
             if *last >= *key {
                 let download = ahead.unwrap_or_else(|| folder.request(chunk));
-                self.ahead = self.chunks.front().map(|next| folder.request(next.1));
+                // A reader that seeks may pass over the next chunks.
+                let ahead_max = if key.is_empty() { CHUNKS_AHEAD_MAX } else { 1 };
+                let next = self.chunks.iter().take(ahead_max).skip(self.ahead.len());
+                self.ahead.extend(next.map(|(_, chunk)| folder.request(*chunk)));
                 self.changes = decode_all(folder.receive(download)?, DeltaPiece::read_change)
                     .map_err(|it| folder.note_damage(chunk, &it))?;
             }

@@ -1,5 +1,6 @@
 //! A blocking client of an S3-compatible store. Requests run side by side on a thread of its own.
 
+use super::single_delete::SingleDeleter;
 use crate::BackupError;
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt};
@@ -8,8 +9,9 @@ use object_store::path::Path;
 use object_store::prefix::PrefixStore;
 use object_store::{Certificate, ClientOptions, ObjectStore, ObjectStoreExt, RetryConfig};
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, mpsc};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::runtime::{Builder, Handle, Runtime};
 
 /// Retries after errors of the server or the network. With the library's backoff they take about five seconds.
@@ -26,6 +28,15 @@ const BYTES_PER_SECOND_MIN: u64 = 128 << 10;
 
 /// The limit of any request, such as for a page of a listing: that of the last attempt at the largest chunk.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// How long a restore waits for one object while the store fails. It outlasts throttling, and the restart of a store.
+const PATIENCE: Duration = Duration::from_secs(15 * 60);
+
+/// The wait between two series of retries meanwhile.
+const PATIENT_RETRY_DELAY: Duration = Duration::from_secs(1);
+
+/// The deletions of single objects that are open at a time.
+const SINGLE_DELETES_MAX: usize = 16;
 
 /// The length of a store's error in messages. It may be a whole web page.
 const CAUSE_CHARACTERS_MAX: usize = 400;
@@ -84,15 +95,14 @@ impl StoreAddress<'_> {
         Ok(())
     }
 
-    fn client(&self) -> object_store::Result<Arc<dyn ObjectStore>> {
+    fn client(&self) -> object_store::Result<(Arc<dyn ObjectStore>, SingleDeleter)> {
         let options = ClientOptions::new()
             .with_allow_http(self.endpoint.starts_with("http://"))
             .with_timeout(REQUEST_TIMEOUT);
         let authorities = Certificate::from_pem_bundle(self.ca_certificates.as_bytes())?;
+        let options = authorities.into_iter().fold(options, ClientOptions::with_root_certificate);
         let mut builder = AmazonS3Builder::new()
-            .with_client_options(
-                authorities.into_iter().fold(options, ClientOptions::with_root_certificate),
-            )
+            .with_client_options(options.clone())
             .with_retry(RetryConfig { max_retries: RETRIES_MAX, ..RetryConfig::default() })
             .with_endpoint(self.endpoint)
             .with_region(self.region)
@@ -104,7 +114,10 @@ impl StoreAddress<'_> {
         if !self.session_token.is_empty() {
             builder = builder.with_token(self.session_token);
         }
-        Ok(Arc::new(PrefixStore::new(builder.build()?, Path::parse(self.prefix)?)))
+        let store = builder.build()?;
+        let prefix = Path::parse(self.prefix)?;
+        let deleter = SingleDeleter::new(store.clone(), &options, self.region, prefix.clone())?;
+        Ok((Arc::new(PrefixStore::new(store, prefix)), deleter))
     }
 }
 
@@ -112,9 +125,47 @@ impl StoreAddress<'_> {
 #[derive(Clone)]
 pub struct Store {
     objects: Arc<dyn ObjectStore>,
+    single_deleter: Option<Arc<SingleDeleter>>,
+    patience: Arc<Patience>,
     location: Arc<str>,
     handle: Handle,
     thread: Arc<Thread>,
+}
+
+/// Whether reads wait for a store that fails.
+#[derive(Default)]
+struct Patience {
+    is_on: AtomicBool,
+    /// The error of the last read, if it has failed.
+    last_cause: Mutex<Option<String>>,
+}
+
+/// Why a request has failed, after its retries.
+struct Failure {
+    cause: String,
+    /// Whether the store has refused the access key.
+    is_denied: bool,
+}
+
+impl Patience {
+    async fn wait_for<T, F: Future<Output = Result<T, Failure>>>(
+        &self,
+        request: impl Fn() -> F,
+    ) -> Result<T, String> {
+        let began = Instant::now();
+        loop {
+            let result = request().await;
+            let cause = result.as_ref().err().map(|failure| failure.cause.clone());
+            *self.last_cause.lock().unwrap_or_else(PoisonError::into_inner) = cause;
+            let Err(Failure { cause, is_denied }) = result else {
+                return result.map_err(|failure| failure.cause);
+            };
+            if is_denied || !self.is_on.load(Ordering::Relaxed) || began.elapsed() >= PATIENCE {
+                return Err(cause);
+            }
+            tokio::time::sleep(PATIENT_RETRY_DELAY).await;
+        }
+    }
 }
 
 struct Thread(Mutex<Option<Runtime>>);
@@ -133,6 +184,7 @@ impl Drop for Thread {
 }
 
 /// A request that has begun.
+#[derive(Debug)]
 pub(super) struct Pending<T> {
     result: mpsc::Receiver<Result<T, String>>,
     operation: &'static str,
@@ -166,10 +218,9 @@ impl Store {
         let unusable =
             |cause| BackupError::Store { operation: "use", path: address.location().into(), cause };
         address.check().map_err(|why| unusable(why.to_owned()))?;
-        Self::over(
-            address.client().map_err(|error| unusable(cause_of(&error)))?,
-            &address.location(),
-        )
+        let (objects, deleter) = address.client().map_err(|error| unusable(cause_of(&error)))?;
+        let store = Self::over(objects, &address.location())?;
+        Ok(Self { single_deleter: Some(Arc::new(deleter)), ..store })
     }
 
     /// Any implementation, which messages call `location`.
@@ -186,6 +237,8 @@ impl Store {
         let handle = runtime.handle().clone();
         Ok(Self {
             objects,
+            single_deleter: None,
+            patience: Arc::default(),
             location: location.into(),
             handle,
             thread: Arc::new(Thread(Mutex::new(Some(runtime)))),
@@ -195,6 +248,16 @@ impl Store {
     /// Makes all open and later requests fail.
     pub fn close(&self) {
         self.thread.end();
+    }
+
+    /// Lets reads wait for minutes while the store fails. For a store that has worked before.
+    pub(super) fn be_patient(&self) {
+        self.patience.is_on.store(true, Ordering::Relaxed);
+    }
+
+    /// The error of the last read, if it has failed.
+    pub(super) fn last_cause(&self) -> Option<String> {
+        self.patience.last_cause.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// `s3://BUCKET/PREFIX`.
@@ -232,12 +295,14 @@ impl Store {
             within_limits(content.len() as u64, || objects.put(&path, content.clone().into()))
                 .await
                 .map(drop)
+                .map_err(|failure| failure.cause)
         })
     }
 
     /// Reads an object of about `bytes`; `None` if it does not exist.
     pub(super) fn get(&self, name: &str, bytes: u64) -> Pending<Option<Bytes>> {
         let (objects, path) = (Arc::clone(&self.objects), Path::from(name));
+        let patience = Arc::clone(&self.patience);
         self.begin("read", name, async move {
             let get = || async {
                 match objects.get(&path).await {
@@ -245,20 +310,26 @@ impl Store {
                     found => found?.bytes().await.map(Some),
                 }
             };
-            within_limits(bytes, get).await
+            patience.wait_for(|| within_limits(bytes, &get)).await
         })
     }
 
-    /// What `read` makes of the name and size of each object in a folder, in any order.
+    /// What `read` makes of the name and size of each object in a folder, in any order. It may leave out those whose names in
+    /// the folder are not above `after`.
     pub(super) fn list<T: Send + 'static>(
         &self,
         folder: &str,
+        after: &str,
         read: fn(&str, u64) -> Option<T>,
     ) -> Result<Vec<T>, BackupError> {
         let (objects, path) = (Arc::clone(&self.objects), Path::from(folder));
+        let offset = (!after.is_empty()).then(|| Path::from(format!("{folder}/{after}")));
         let listed = self.begin("list", folder, async move {
-            let found = objects
-                .list(Some(&path))
+            let found = match &offset {
+                Some(offset) => objects.list_with_offset(Some(&path), offset),
+                None => objects.list(Some(&path)),
+            };
+            let found = found
                 .try_filter_map(|it| std::future::ready(Ok(read(it.location.as_ref(), it.size))));
             found.try_collect().await.map_err(|error| cause_of(&error))
         });
@@ -269,12 +340,39 @@ impl Store {
     pub(super) fn folders(&self) -> Result<Vec<String>, BackupError> {
         let objects = Arc::clone(&self.objects);
         let listed = self.begin("list", "", async move {
-            within_limits(0, || objects.list_with_delimiter(None)).await
+            within_limits(0, || objects.list_with_delimiter(None))
+                .await
+                .map_err(|failure| failure.cause)
         });
         Ok(listed.wait()?.common_prefixes.into_iter().map(String::from).collect())
     }
 
     pub(super) fn delete(&self, names: Vec<String>) -> Result<(), BackupError> {
+        let Some(deleter) = &self.single_deleter else { return self.delete_in_bulk(names) };
+        if deleter.is_needed.load(Ordering::Relaxed) {
+            return self.delete_each(deleter, names);
+        }
+        // Stores that lack the request have no common error for it.
+        let Err(error) = self.delete_in_bulk(names.clone()) else { return Ok(()) };
+        self.delete_each(deleter, names).map_err(|_| error)?;
+        deleter.is_needed.store(true, Ordering::Relaxed);
+        Ok(())
+    }
+
+    fn delete_each(
+        &self,
+        deleter: &Arc<SingleDeleter>,
+        names: Vec<String>,
+    ) -> Result<(), BackupError> {
+        let deleter = Arc::clone(deleter);
+        let deleted = self.begin("delete objects in", "", async move {
+            let paths = futures::stream::iter(names.into_iter().map(Path::from).map(Ok));
+            paths.try_for_each_concurrent(SINGLE_DELETES_MAX, |path| deleter.delete(path)).await
+        });
+        deleted.wait()
+    }
+
+    fn delete_in_bulk(&self, names: Vec<String>) -> Result<(), BackupError> {
         let (objects, paths) =
             (Arc::clone(&self.objects), names.into_iter().map(|it| Ok(Path::from(it))));
         let deleted = self.begin("delete objects in", "", async move {
@@ -302,14 +400,19 @@ impl Store {
 async fn within_limits<T, F: Future<Output = object_store::Result<T>>>(
     bytes: u64,
     request: impl Fn() -> F,
-) -> Result<T, String> {
+) -> Result<T, Failure> {
+    use object_store::Error::{PermissionDenied, Unauthenticated};
     let limit = ATTEMPT_TIMEOUT + Duration::from_secs(bytes / BYTES_PER_SECOND_MIN);
     for attempt in 0..ATTEMPTS_MAX {
         if let Ok(result) = tokio::time::timeout(limit * (1 << attempt), request()).await {
-            return result.map_err(|error| cause_of(&error));
+            return result.map_err(|error| Failure {
+                cause: cause_of(&error),
+                is_denied: matches!(error, PermissionDenied { .. } | Unauthenticated { .. }),
+            });
         }
     }
-    Err(format!("the store did not respond in time, {ATTEMPTS_MAX} times"))
+    let cause = format!("the store did not respond in time, {ATTEMPTS_MAX} times");
+    Err(Failure { cause, is_denied: false })
 }
 
 /// The innermost error has the store's response, or that of the operating system.
