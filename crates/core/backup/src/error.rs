@@ -98,6 +98,11 @@ pub enum BackupError {
         /// The term of that writer.
         term: u32,
     },
+    /// Another copy of the cluster writes to its folder, and was there first.
+    Contested {
+        /// The cluster's folder.
+        path: PathBuf,
+    },
     /// Bytes that are as they were written cannot be understood.
     Malformed(DecodeError),
     /// The cluster cannot supply what is to be saved, for this reason.
@@ -116,6 +121,13 @@ impl fmt::Display for BackupError {
             Self::Io { operation, path, error } => {
                 write!(f, "cannot {operation} {}: {error}", path.display())
             }
+            Self::Contested { path } => write!(
+                f,
+                "another copy of this cluster, such as a clone of its machines, writes backups to {}. If this is \
+                 the live one, stop the other, and run `synod backup schedule` again. Otherwise run `synod backup \
+                 unschedule`",
+                path.display()
+            ),
             Self::Damaged { path, how } => write!(f, "{} is damaged: {how}", path.display()),
             Self::OtherFormat { path } => write!(
                 f,

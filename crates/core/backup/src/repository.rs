@@ -13,28 +13,38 @@
 //!   newer than a point, and that this point does not refer to, is needed by no later one. Pruning needs no lock and no clock
 //!   of the store.
 //! - A point that a later one has passed over does not count: its writer was replaced, or never learned of its success.
+//! - A delta builds only on a point that the cluster remembers, never on one of a clone or of a history that was reverted.
 //! - Each cluster writes and deletes only in its own folder.
 //! - The store sees ids, times and sizes, but no name or value of a user.
 //!
 //! All calls block their thread.
 
+mod cache;
 mod chain;
 mod chunks;
 mod group;
 mod index;
 mod key;
+mod lineage;
 mod maintenance;
 mod point;
+mod prefetch;
+mod progress;
 mod read;
+mod references;
 mod runs;
+mod single_delete;
 mod store;
 mod uploads;
 
 pub use chain::{Chain, PointWriter};
 pub use index::{EarlierFiles, IndexWriter};
 pub use key::RecoveryKey;
+pub use lineage::{Lineage, PointId};
 pub use maintenance::{Maintained, Maintenance, Retention};
 pub use point::PointName;
-pub use read::Choice;
+pub(crate) use prefetch::Prefetcher;
+pub use progress::RestoreProgress;
 pub(crate) use read::OpenPoint;
+pub use read::{Choice, RestoreSize};
 pub use store::{Store, StoreAddress};

@@ -11,7 +11,8 @@ use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use synod_backup::repository::{
-    Chain, Choice, Maintained, Maintenance, PointName, PointWriter, RecoveryKey, Retention, Store,
+    Chain, Choice, Lineage, Maintained, Maintenance, PointId, PointName, PointWriter, RecoveryKey,
+    Retention, Store,
 };
 use synod_backup::{BackupError, Cluster, Manifest, Part};
 use synod_consensus::{Ballot, Entry, EntryKind, GroupId, LogIndex, Origin, StoreId};
@@ -68,6 +69,11 @@ fn begin<'a>(
     Ok((point, manifest))
 }
 
+fn lineage_up_to(point: PointName) -> Lineage {
+    let recorded = PointId { sequence: point.sequence, time_ms: point.time_ms };
+    Lineage { recorded, ..Lineage::default() }
+}
+
 struct World {
     random: SplitMix64,
     replicas: [(MemoryEngine, KeySpace); 2],
@@ -86,7 +92,7 @@ impl World {
         let store = Store::over(objects.clone(), "s3://test").unwrap();
         let replicas =
             [(); 2].map(|()| MemoryEngine::new()).map(|engine| (engine.clone(), open(&engine)));
-        let chain = Chain::open(&store, &KEY, CLUSTER, 1, 0).unwrap();
+        let chain = Chain::open(&store, &KEY, CLUSTER, 1, Lineage::default()).unwrap();
         Self {
             random: SplitMix64::new(seed),
             replicas,
@@ -171,10 +177,10 @@ impl World {
     /// Returns the chain of the writer that was replaced.
     fn take_over(&mut self) -> Chain {
         self.term += 1;
-        let recorded = self.hashes.keys().last().map_or(0, |it| it.sequence);
+        let lineage = self.hashes.keys().last().copied().map(lineage_up_to).unwrap_or_default();
         std::mem::replace(
             &mut self.chain,
-            Chain::open(&self.store, &KEY, CLUSTER, self.term, recorded).unwrap(),
+            Chain::open(&self.store, &KEY, CLUSTER, self.term, lineage).unwrap(),
         )
     }
 
@@ -191,6 +197,10 @@ impl World {
     }
 
     fn restores(&self, name: PointName) -> Result<bool, BackupError> {
+        Ok(self.restored(name)?.hash_everything().unwrap() == self.hashes[&name])
+    }
+
+    fn restored(&self, name: PointName) -> Result<Reader, BackupError> {
         let (backup, engine) =
             (self.store.choose(&KEY, Choice::At(name.time_ms))?, MemoryEngine::new());
         let part = backup.manifest().first();
@@ -201,7 +211,7 @@ impl World {
             .add(SnapshotChunk { group: GROUP, applied, after: Bytes::new(), last: true, records })
             .unwrap();
         importer.finish().unwrap();
-        Ok(open(&engine).reader().hash_everything().unwrap() == self.hashes[&name])
+        Ok(open(&engine).reader())
     }
 
     fn all_restore(&self) -> bool {
@@ -272,7 +282,7 @@ fn the_late_point_of_a_replaced_writer_does_not_count() {
     let late = late.finish(manifest).unwrap();
     assert!(!world.store.points().unwrap().contains(&late) && world.all_restore());
     assert!(matches!(
-        Chain::open(&world.store, &KEY, CLUSTER, 1, 0),
+        Chain::open(&world.store, &KEY, CLUSTER, 1, Lineage::default()),
         Err(BackupError::LaterWriter { .. })
     ));
     world.maintain();
@@ -343,7 +353,7 @@ fn an_outage_or_a_time_in_doubt_expires_nothing_that_is_needed() {
 fn only_a_cluster_that_continues_another_is_chosen_over_it() {
     let mut world = World::new(5);
     let (own, state) = (world.point(), world.state());
-    let mut other = Chain::open(&world.store, &KEY, 0xc2, 1, 0).unwrap();
+    let mut other = Chain::open(&world.store, &KEY, 0xc2, 1, Lineage::default()).unwrap();
     let newest = |store: &Store| {
         store.choose(&KEY, Choice::At(u64::MAX)).map(|it| it.manifest().cluster.id).ok()
     };
@@ -351,7 +361,7 @@ fn only_a_cluster_that_continues_another_is_chosen_over_it() {
         let (point, manifest) = begin(&mut other, world.now_ms + 1, &state, |_| {}).unwrap();
         point
             .finish(Manifest {
-                cluster: Cluster { id: 0xc2, predecessor, consensus: None },
+                cluster: Cluster { id: 0xc2, predecessor, ..Cluster::default() },
                 ..manifest
             })
             .unwrap();
@@ -360,4 +370,108 @@ fn only_a_cluster_that_continues_another_is_chosen_over_it() {
     // The first one still runs, so the other is a rehearsal.
     world.point();
     assert!(newest(&world.store).is_none() && world.restores(own).unwrap());
+}
+
+/// Two copies of a cluster share one point, and then get other messages at the same offsets. Returns the second copy, which
+/// writes to the store of the first, and the points that are shared and that only the first has.
+fn fork() -> (World, PointName, PointName) {
+    let mut first = World::new(1);
+    let mut second = World::new(1);
+    first.append(partition(0), 100);
+    second.append(partition(0), 100);
+    let shared = first.point();
+    first.append(partition(0), 200);
+    let undone = first.point();
+    second.append(partition(0), 300);
+    second.append(partition(0), 300);
+    second.now_ms = first.now_ms;
+    second.objects = first.objects;
+    second.store = first.store;
+    second.hashes = first.hashes;
+    (second, shared, undone)
+}
+
+#[test]
+fn no_delta_builds_on_a_history_that_was_reverted() {
+    let (mut world, shared, undone) = fork();
+    world.chain = Chain::open(&world.store, &KEY, CLUSTER, 2, lineage_up_to(shared)).unwrap();
+    assert_eq!(world.chain.foreign_point(), Some(undone));
+    let newest = world.point();
+    world.chain.confirm_newest(newest).unwrap();
+    world.maintain();
+    assert!(world.all_restore() && world.store.points().unwrap().contains(&undone));
+}
+
+#[test]
+fn the_simulation_notices_a_delta_on_a_foreign_point() {
+    let (mut world, _, undone) = fork();
+    world.chain = Chain::open(&world.store, &KEY, CLUSTER, 2, lineage_up_to(undone)).unwrap();
+    let mixed = world.point();
+    assert!(!world.restores(mixed).unwrap_or(false));
+}
+
+#[test]
+fn a_hidden_point_is_not_confirmed_and_a_claim_stops_the_other_copy() {
+    let mut world = World::new(1);
+    world.change();
+    let shared = world.point();
+    let mut original = world.take_over();
+    let of_clone = world.point();
+    std::mem::swap(&mut world.chain, &mut original);
+    let hidden = world.point();
+    assert!(matches!(
+        world.chain.confirm_newest(hidden),
+        Err(BackupError::LaterWriter { term: 2, .. })
+    ));
+
+    world.store.claim(CLUSTER, 1).unwrap();
+    let lineage = Lineage { claim: 1, ..lineage_up_to(shared) };
+    world.chain = Chain::open(&world.store, &KEY, CLUSTER, 3, lineage).unwrap();
+    let newest = world.point();
+    world.chain.confirm_newest(newest).unwrap();
+    let clone = Chain::open(&world.store, &KEY, CLUSTER, 4, lineage_up_to(of_clone));
+    assert!(matches!(clone, Err(BackupError::Contested { .. })));
+}
+
+#[test]
+fn a_new_writer_uses_the_chunks_of_an_interrupted_one() {
+    let mut world = World::new(1);
+    (0..4).for_each(|_| world.append(partition(0), 1_100_000));
+    let state = world.state();
+    drop(begin(&mut world.chain, world.now_ms, &state, |_| {}).unwrap());
+    world.take_over();
+    world.point();
+    assert!(world.chain.written_bytes() < 10_000);
+    world.maintain();
+    assert!(world.all_restore());
+}
+
+#[test]
+fn pruning_reads_only_new_points() {
+    let mut world = World::new(1);
+    world.append(partition(0), 100);
+    let old = world.point();
+    let forever = |world: &World| {
+        world.chain.maintenance().unwrap().run(Retention::FOREVER, 0..0, 1).unwrap()
+    };
+    forever(&world);
+    let stored = world.stored();
+    let object = stored.iter().find(|object| object.location.as_ref().contains(&old.to_string()));
+    block_on(world.objects.put(&object.unwrap().location, "rot".into())).unwrap();
+    world.point();
+    assert_eq!(forever(&world).damaged_objects, 0, "the old point was read again");
+    assert_eq!(world.maintain().damaged_objects, 1, "its moment has come");
+}
+
+#[test]
+fn a_restore_has_the_inventory_of_its_state_and_another_value_changes_that() {
+    let mut world = World::new(3);
+    (0..200).for_each(|_| world.change());
+    world.apply(Command::Put(Put { key: "key".into(), ..Put::default() }));
+    let name = world.point();
+    let inventory = world.state().inventory().unwrap();
+    assert!(inventory.records > 10);
+    assert_eq!(world.restored(name).unwrap().inventory().unwrap(), inventory);
+    world.apply(Command::Put(Put { key: "key".into(), value: "other".into(), ..Put::default() }));
+    assert_ne!(world.state().inventory().unwrap(), inventory);
 }

@@ -2,27 +2,39 @@
 
 use super::chunks::{Folder, unless_store_fails};
 use super::point::{FILES, Groups, Kind, Point, utc_ms};
+use super::references::References;
 use super::runs::{Overlay, RunWriter, Table};
 use super::uploads::Uploads;
-use super::{Maintained, Maintenance, PointName, RecoveryKey, Store};
+use super::{Lineage, Maintained, Maintenance, PointId, PointName, RecoveryKey, Store};
 use crate::{BackupError, ChunkName, FilesPart, Manifest, Record, Source};
 use std::collections::{BTreeMap, BTreeSet};
-use synod_mvcc::SavedBatches;
+use std::sync::{Arc, Mutex};
+use synod_mvcc::{Inventory, SavedBatches};
 
 /// Once a point has renewed old bases of this size, the others wait for later points. So none is late by much.
 const RENEWED_BYTES_MAX: u64 = 64 << 20;
 
+/// How far the clock of another copy of the cluster may be behind, for its points to be noticed at once. Each maintenance
+/// notices all of them.
+const FOREIGN_CLOCK_LAG_MS_MAX: u64 = 3_600_000;
+
 /// The points of one cluster, for the member that writes them now.
 pub struct Chain {
     pub(super) uploads: Uploads,
-    /// The sequence of the newest point, even if that cannot be read.
+    /// The sequence of the newest point, even if that cannot be read. A provisional one does not count: the next passes over it.
     parent: u64,
-    /// That point, if the next one can build on it.
+    /// The newest point, if the next one can build on it.
     last: Option<(PointName, Option<FilesPart>)>,
     /// Its groups, without the tables that were found damaged.
     pub(super) earlier: Groups,
     /// What their indexes have, as far as they were read.
     pub(super) batches: BTreeMap<u64, SavedBatches>,
+    /// The newest point when the chain was opened, if that was not the cluster's own.
+    foreign: Option<PointName>,
+    /// The time of the point before the newest one, if this chain knows it.
+    previous_ms: Option<u64>,
+    /// What the last maintenance has read, unless it found damage.
+    references: Arc<Mutex<Option<References>>>,
 }
 
 /// Writes one point. If it is dropped before [`PointWriter::finish`], there is none.
@@ -36,36 +48,95 @@ pub struct PointWriter<'a> {
     pub(super) renewed_bytes: u64,
     /// What it has read from the cluster.
     pub read_bytes: u64,
+    /// The inventory of each group that it has saved, if this is set before.
+    pub inventories: Option<BTreeMap<u64, Inventory>>,
 }
 
 impl Chain {
-    /// Continues the points of a cluster. No earlier writer may have had this `term` or a higher one. `recorded` is the sequence
-    /// of the last point that such a writer has reported; it must not prune beyond that.
+    /// Continues the points of a cluster. No earlier writer may have had this `term` or a higher one.
     ///
     /// # Errors
-    /// The store fails, or has a point of a later writer.
+    /// The store fails, has a point of a later writer, or is claimed by another copy of the cluster.
     pub fn open(
         store: &Store,
         key: &RecoveryKey,
         cluster: u64,
         term: u32,
-        recorded: u64,
+        lineage: Lineage,
     ) -> Result<Self, BackupError> {
-        let (folder, sequence) = (Folder::new(store, key, cluster), u64::from(term) << 32);
+        let folder = Folder::new(store, key, cluster);
+        let sequence = u64::from(term) << 32;
+        let recorded = lineage.recorded.sequence;
         let newest = store.points_of(cluster)?.valid.pop().filter(|it| it.sequence >= recorded);
         let parent = newest.map_or(recorded, |it| it.sequence);
-        if parent >= sequence {
-            return Err(BackupError::LaterWriter {
-                path: store.path(&format!("{cluster:016x}")),
-                term: (parent >> 32) as u32,
-            });
+        let foreign = newest.filter(|point| !lineage.has(*point));
+        if foreign.is_some() {
+            store.check_claim(cluster, lineage.claim)?;
         }
+        if parent >= sequence {
+            return Err(store.later_writer(cluster, (parent >> 32) as u32));
+        }
+
         let point =
             newest.map(|name| unless_store_fails(Point::load(&folder, name))).transpose()?;
-        let (last, earlier) =
-            point.and_then(Result::ok).map(|it| ((it.name, it.manifest.files), it.groups)).unzip();
-        let (uploads, earlier) = (Uploads::new(folder, sequence), earlier.unwrap_or_default());
-        Ok(Self { uploads, parent, last, earlier, batches: BTreeMap::new() })
+        let mut chain = Self {
+            uploads: Uploads::open(folder, sequence, parent)?,
+            parent,
+            last: None,
+            earlier: Groups::default(),
+            batches: BTreeMap::new(),
+            foreign,
+            previous_ms: None,
+            references: Arc::default(),
+        };
+        match point {
+            Some(Ok(point)) if foreign.is_some() => chain.share_chunks_with(&point)?,
+            Some(Ok(point)) => {
+                if point.is_provisional() {
+                    chain.parent = point.name.parent;
+                }
+                chain.last = Some((point.name, point.manifest.files));
+                chain.earlier = point.groups;
+            }
+            Some(Err(_)) | None => {}
+        }
+        Ok(chain)
+    }
+
+    /// Lets the next point share the chunks of its foreign parent. Their names follow from their content, so that is safe.
+    fn share_chunks_with(&mut self, foreign: &Point) -> Result<(), BackupError> {
+        for (run, is_index) in foreign.groups.all_runs() {
+            let chunks = unless_store_fails(run.chunks(&self.uploads.folder, is_index))?;
+            self.uploads
+                .known
+                .extend(chunks.into_iter().flatten().map(|chunk| (chunk.digest(), chunk)));
+        }
+        Ok(())
+    }
+
+    /// The point of another history that was the newest when the chain was opened.
+    #[must_use]
+    pub fn foreign_point(&self) -> Option<PointName> {
+        self.foreign
+    }
+
+    /// Checks that a restore would choose the point that was just written.
+    ///
+    /// # Errors
+    /// [`BackupError::LaterWriter`] if another point hides it. The store does not list it, or fails.
+    pub fn confirm_newest(&self, own: PointName) -> Result<(), BackupError> {
+        let store = &self.uploads.folder.store;
+        let since_ms = self.previous_ms.map(|time_ms| time_ms.min(own.time_ms));
+        let since_ms = since_ms.map(|time_ms| time_ms.saturating_sub(FOREIGN_CLOCK_LAG_MS_MAX));
+        match store.points_since(own.cluster, since_ms)?.pop() {
+            Some(newest) if newest == own => Ok(()),
+            Some(newest) if newest > own => Err(store.later_writer(own.cluster, newest.term())),
+            _ => Err(BackupError::Store {
+                operation: "find",
+                path: store.path(&own.object()),
+                cause: "the store does not list what was just written".to_owned(),
+            }),
+        }
     }
 
     /// Refuses a key with which the points that a cluster has in a store cannot be read.
@@ -108,6 +179,7 @@ impl Chain {
             damaged,
             renewed_bytes: 0,
             read_bytes: 0,
+            inventories: None,
         })
     }
 
@@ -139,6 +211,7 @@ impl Chain {
         Some(Maintenance {
             folder: Folder::new(store, key, *cluster),
             newest: self.last.as_ref()?.0,
+            references: Arc::clone(&self.references),
         })
     }
 
@@ -153,10 +226,23 @@ impl Chain {
     fn forget_all(&mut self) {
         (self.last, self.earlier, self.batches) = Default::default();
         self.uploads.known.clear();
+        self.uploads.abandoned.clear();
     }
 }
 
 impl PointWriter<'_> {
+    /// How the cluster must announce it before [`PointWriter::finish`].
+    #[must_use]
+    pub fn id(&self) -> PointId {
+        PointId { sequence: self.chain.uploads.sequence, time_ms: self.time_ms }
+    }
+
+    /// Whether there is a point before it.
+    #[must_use]
+    pub fn has_predecessor(&self) -> bool {
+        self.chain.last.is_some()
+    }
+
     /// The time for its manifest.
     #[must_use]
     pub fn time(&self) -> String {
@@ -249,7 +335,7 @@ impl PointWriter<'_> {
     pub fn finish(mut self, manifest: Manifest) -> Result<PointName, BackupError> {
         self.await_chunks()?;
         let Self { chain, time_ms, groups, batches, damaged, .. } = self;
-        let Uploads { folder, sequence, written_bytes, known, .. } = &mut chain.uploads;
+        let Uploads { folder, sequence, written_bytes, known, abandoned, .. } = &mut chain.uploads;
         let name = PointName {
             cluster: folder.cluster,
             sequence: *sequence,
@@ -263,10 +349,15 @@ impl PointWriter<'_> {
         *written_bytes += bytes;
         // Those that this point does not refer to may be pruned from now on.
         known.clear();
+        abandoned.clear();
         if point.groups.stale.is_empty() {
             folder.damaged().retain(|chunk| !damaged.contains(chunk));
         }
-        (chain.parent, chain.last) = (name.sequence, Some((name, point.manifest.files)));
+        if !point.is_provisional() {
+            chain.parent = name.sequence;
+        }
+        let previous = chain.last.replace((name, point.manifest.files));
+        chain.previous_ms = previous.map(|(previous, _)| previous.time_ms);
         (chain.earlier, chain.batches) = (point.groups, batches);
         Ok(name)
     }

@@ -17,7 +17,7 @@ use std::mem::take;
 use std::ops::Range;
 use std::sync::Arc;
 use synod_codec::{DecodeError, Reader, Writer};
-use synod_mvcc::{DeltaPiece, DeltaRequest, RecordChange, SavedBatches, Section};
+use synod_mvcc::{DeltaPiece, DeltaRequest, Inventory, RecordChange, SavedBatches, Section};
 use synod_partitions::PartitionId;
 
 /// A span ends at this size. It stays in the backups until retention has deleted its last batch.
@@ -141,6 +141,7 @@ impl PointWriter<'_> {
     ) -> Result<Source, BackupError> {
         let (mut receiver, request) = self.prepare(group)?;
         let mut end = None;
+        let mut inventory = Inventory::default();
         for piece in export(request) {
             let piece = piece.map_err(BackupError::Source)?;
             self.read_bytes += piece.len() as u64;
@@ -163,6 +164,7 @@ impl PointWriter<'_> {
                         self.allow_reuse((group, kind))?;
                     }
                 }
+                DeltaPiece::Inventory(part) => inventory.merge(part),
                 DeltaPiece::End(state) => end = Some(state),
             }
         }
@@ -173,6 +175,9 @@ impl PointWriter<'_> {
             .tables
             .extend(receiver.tables.into_iter().map(|(kind, table)| ((group, kind), table)));
         self.groups.states.insert(group, state);
+        if let Some(inventories) = &mut self.inventories {
+            inventories.insert(group, inventory);
+        }
         self.batches.insert(group, receiver.spans.saved);
         Ok(Source { group, applied: state.applied().0, revision: state.revision().0 })
     }
@@ -194,6 +199,7 @@ impl PointWriter<'_> {
             revision: tables.get(&Kind::History).and(state).map(|it| it.revision()),
             applied: tables.get(&Kind::Records).and(state).map(|it| it.applied()),
             batches: saved.clone(),
+            takes_inventory: self.inventories.is_some(),
         };
         let spans = Spans { saved, ..Spans::default() };
         Ok((

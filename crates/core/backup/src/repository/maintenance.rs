@@ -1,14 +1,15 @@
 //! Prunes old points, and finds damage.
 
-use super::chunks::{Folder, unless_store_fails};
+use super::chunks::{Folder, lock, unless_store_fails};
 use super::point::{Listing, Point};
+use super::references::{References, sequence_in};
 use super::runs::DAY_MS;
 use super::{PointName, RecoveryKey, Store};
 use crate::chunk::bytes_of;
 use crate::{BackupError, ChunkName};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 /// Which points stay. Ages count from the newest point, so backups that have stopped never expire.
 #[derive(Clone, Copy, Debug)]
@@ -50,6 +51,7 @@ impl Retention {
 pub struct Maintenance {
     pub(super) folder: Arc<Folder>,
     pub(super) newest: PointName,
+    pub(super) references: Arc<Mutex<Option<References>>>,
 }
 
 /// What a store has after its maintenance.
@@ -57,6 +59,12 @@ pub struct Maintenance {
 pub struct Maintained {
     /// The number of points.
     pub points: u64,
+    /// The time of the oldest one.
+    pub oldest_ms: u64,
+    /// Whether nothing was done, because the point that it began with was passed over.
+    pub is_outdated: bool,
+    /// Whether the newest point is of a later term.
+    pub has_later_writer: bool,
     /// The size of the chunks.
     pub stored_bytes: u64,
     /// The number of points and chunks that were found damaged or missing.
@@ -64,21 +72,6 @@ pub struct Maintained {
     pub(super) damaged_in_newest: BTreeSet<ChunkName>,
     /// Whether it is unknown what the newest point refers to.
     pub(super) lacks_newest: bool,
-}
-
-/// The chunks that points refer to.
-#[derive(Default)]
-struct References {
-    /// Each with its length, and whether the newest point does.
-    chunks: BTreeMap<[u8; 32], (u64, bool)>,
-    /// The roots of the runs that were read.
-    runs: BTreeSet<(ChunkName, bool)>,
-    /// Chunks up to this sequence may belong to something that cannot be read.
-    unknown_through: u64,
-}
-
-fn sequence_in(id: &[u8; 32]) -> u64 {
-    u64::from_be_bytes(*id.first_chunk().expect("a name has 32 bytes"))
 }
 
 impl Maintenance {
@@ -93,39 +86,39 @@ impl Maintenance {
         elapsed_ms: Range<u64>,
         period_ms: u64,
     ) -> Result<Maintained, BackupError> {
-        let (Self { folder, newest }, mut found) = (self, Maintained::default());
+        let Self { folder, newest, .. } = self;
         let Listing { mut valid, mut passed_over } = folder.store.points_of(folder.cluster)?;
+        let has_later_writer = valid.last().is_some_and(|point| point.term() > newest.term());
+        let is_replaced = passed_over.contains(newest);
         valid.retain(|it| it <= newest);
         passed_over.retain(|it| it < newest);
-        if valid.last() != Some(newest) {
-            return Ok(Maintained { damaged_objects: 1, lacks_newest: true, ..found });
+        if is_replaced {
+            return Ok(Maintained { is_outdated: true, has_later_writer, ..Maintained::default() });
         }
+        if valid.last() != Some(newest) {
+            return Ok(Maintained {
+                damaged_objects: 1,
+                lacks_newest: true,
+                ..Maintained::default()
+            });
+        }
+
         let (kept, expired) = retention.split(&valid, newest.time_ms.min(retention.now_ms));
-        let references = self.references(&kept, &mut found)?;
-        let stored = folder.store.list(&folder.chunks_folder(), |name, size| {
+        let is_due = |moment: u64| {
+            let period_ms = period_ms.max(1);
+            let moment = moment >> 1;
+            (elapsed_ms.start + moment) / period_ms != (elapsed_ms.end + moment) / period_ms
+        };
+        let references = self.read_references(&kept, &is_due)?;
+        let stored = folder.store.list(&folder.chunks_folder(), "", |name, size| {
             Some((bytes_of(name.rsplit('/').next()?)?, size))
         })?;
         let mut stored = BTreeMap::from_iter(stored);
-        let is_due = |id: &[u8; 32]| {
-            let (moment, period_ms) = (
-                u64::from_be_bytes(*id.last_chunk().expect("a name has 32 bytes")) >> 1,
-                period_ms.max(1),
-            );
-            (elapsed_ms.start + moment) / period_ms != (elapsed_ms.end + moment) / period_ms
-        };
-        let doubtful =
-            references.chunks.iter().filter(|(id, _)| is_due(id) || !stored.contains_key(*id));
-        folder.check(&mut doubtful.map(|(id, (length, _))| {
-            ChunkName::new(crate::chunk::FILE_DATA_DIRECTORY, *id, *length)
-        }))?;
-        let mut damaged = folder.damaged().clone();
-        found.damaged_objects += damaged.len() as u64;
-        damaged.retain(|chunk| {
-            references.chunks.get(chunk.sha256()).is_some_and(|(_, in_newest)| *in_newest)
-        });
-        found.points = valid.len() as u64;
+        let mut found = self.find_damage(&references, &stored, &is_due)?;
+
         // An older point may be the last one that restores.
-        if !found.lacks_newest && damaged.is_empty() {
+        let may_prune = !found.lacks_newest && found.damaged_in_newest.is_empty();
+        if may_prune {
             // In this order: a point counts again once the one that passed over it is gone.
             for points in [passed_over, expired] {
                 folder.store.delete(points.iter().map(PointName::object).collect())?;
@@ -135,41 +128,70 @@ impl Maintenance {
                 judged.contains(&sequence_in(id)) && !references.chunks.contains_key(id)
             });
             folder.store.delete(garbage.map(|(id, _)| folder.object_of(&id)).collect())?;
-            found.points = kept.len() as u64;
         }
-        Ok(Maintained { stored_bytes: stored.values().sum(), damaged_in_newest: damaged, ..found })
+        let remaining = if may_prune { kept } else { valid };
+        found.has_later_writer = has_later_writer;
+        found.points = remaining.len() as u64;
+        found.oldest_ms = remaining.first().map_or(0, |point| point.time_ms);
+        found.stored_bytes = stored.values().sum();
+        if found.damaged_objects == 0 {
+            *lock(&self.references) = Some(references);
+        }
+        Ok(found)
     }
 
-    fn references(
+    /// Reads the points that the last maintenance has not seen, and those whose moment has come.
+    fn read_references(
         &self,
-        points: &[PointName],
-        found: &mut Maintained,
+        kept: &[PointName],
+        is_due: &dyn Fn(u64) -> bool,
     ) -> Result<References, BackupError> {
-        let mut references = References::default();
-        for name in points.iter().rev() {
-            let (References { chunks, runs, unknown_through }, is_newest) =
-                (&mut references, *name == self.newest);
-            let Ok(point) = unless_store_fails(Point::load(&self.folder, *name))? else {
-                *unknown_through = name.sequence.max(*unknown_through);
-                found.damaged_objects += 1;
-                found.lacks_newest |= is_newest;
-                continue;
-            };
-            for (run, is_index) in
-                point.groups.all_runs().filter(|(run, is_index)| runs.insert((run.root, *is_index)))
-            {
-                let of_run = unless_store_fails(run.chunks(&self.folder, is_index))?
-                    .unwrap_or_else(|_| {
-                        *unknown_through = name.sequence.max(*unknown_through);
-                        self.folder.damaged().clone()
-                    });
-                for chunk in of_run {
-                    chunks.entry(*chunk.sha256()).or_insert((chunk.length(), is_newest));
-                }
+        let known = lock(&self.references).take();
+        let known = known.filter(|known| known.read_through <= self.newest.sequence);
+        let mut references = known.unwrap_or_default();
+        let read_through = references.read_through;
+        for point in kept.iter().filter(|point| point.sequence <= read_through) {
+            let digest = self.folder.key.digest(point.object().as_bytes());
+            if is_due(moment_of(&digest)) {
+                references.load(&self.folder, *point)?;
             }
         }
+        references.update(&self.folder, kept)?;
         Ok(references)
     }
+
+    /// Reads the chunks that are not listed, and those whose moment has come.
+    fn find_damage(
+        &self,
+        references: &References,
+        stored: &BTreeMap<[u8; 32], u64>,
+        is_due: &dyn Fn(u64) -> bool,
+    ) -> Result<Maintained, BackupError> {
+        let is_doubtful = |id: &[u8; 32]| is_due(moment_of(id)) || !stored.contains_key(id);
+        let doubtful = references.chunks.iter().filter(|(id, _)| is_doubtful(id));
+        self.folder.check(&mut doubtful.map(|(id, used)| {
+            ChunkName::new(crate::chunk::FILE_DATA_DIRECTORY, *id, used.length)
+        }))?;
+        let mut damaged = self.folder.damaged().clone();
+        let damaged_objects = (damaged.len() + references.unreadable.len()) as u64;
+        damaged.retain(|chunk| {
+            references
+                .chunks
+                .get(chunk.sha256())
+                .is_some_and(|used| used.last == self.newest.sequence)
+        });
+        Ok(Maintained {
+            damaged_objects,
+            damaged_in_newest: damaged,
+            lacks_newest: references.unreadable.contains(&self.newest.sequence),
+            ..Maintained::default()
+        })
+    }
+}
+
+/// A number that is spread evenly, from the end of a digest.
+fn moment_of(digest: &[u8]) -> u64 {
+    u64::from_be_bytes(*digest.last_chunk().expect("a digest is longer"))
 }
 
 impl Store {

@@ -36,6 +36,11 @@ pub(super) fn utc_ms(time_ms: u64) -> String {
 }
 
 impl PointName {
+    /// The term of its writer.
+    pub(super) fn term(&self) -> u32 {
+        (self.sequence >> 32) as u32
+    }
+
     pub(super) fn object(&self) -> String {
         format!("{:016x}/points/{self}_{:x}_{:x}", self.cluster, self.sequence, self.parent)
     }
@@ -79,10 +84,22 @@ impl Store {
         Ok(points.concat())
     }
 
-    pub(super) fn points_of(&self, cluster: u64) -> Result<Listing, BackupError> {
-        let mut all =
-            self.list(&format!("{cluster:016x}/points"), |name, _| PointName::of_object(name))?;
+    /// The ascending points of a cluster, at least those from a time on.
+    pub(super) fn points_since(
+        &self,
+        cluster: u64,
+        time_ms: Option<u64>,
+    ) -> Result<Vec<PointName>, BackupError> {
+        let after = time_ms.map(|time_ms| utc_ms(time_ms).replace(':', "-")).unwrap_or_default();
+        let mut all = self.list(&format!("{cluster:016x}/points"), &after, |name, _| {
+            PointName::of_object(name)
+        })?;
         all.sort_unstable();
+        Ok(all)
+    }
+
+    pub(super) fn points_of(&self, cluster: u64) -> Result<Listing, BackupError> {
+        let all = self.points_since(cluster, None)?;
         let (mut valid, mut passed_over) = (Vec::<PointName>::new(), Vec::new());
         for point in all.into_iter().rev() {
             let counts = valid.last().is_none_or(|later| point.sequence <= later.parent);
@@ -149,6 +166,13 @@ pub(super) struct Point {
 }
 
 impl Point {
+    /// Whether it has only some of the files, because their first copy was still under way.
+    pub(super) fn is_provisional(&self) -> bool {
+        self.manifest.leaves_out_files
+            && self.groups.tables.contains_key(&FILES)
+            && !self.groups.stale.contains_key(&FILES.0)
+    }
+
     pub(super) fn load(folder: &Folder, name: PointName) -> Result<Self, BackupError> {
         let object = name.object();
         let sealed = folder.store.get(&object, 0).wait()?;

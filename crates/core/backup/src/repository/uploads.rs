@@ -1,7 +1,9 @@
 //! Writes chunks side by side, each content once.
 
 use super::chunks::{Folder, REQUEST_BYTES_MAX, REQUESTS_MAX};
+use super::references::sequence_in;
 use super::store::Pending;
+use crate::chunk::bytes_of;
 use crate::{BackupError, ChunkName};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -12,14 +14,36 @@ pub(super) struct Uploads {
     pub(super) sequence: u64,
     /// The chunks that the point may refer to, by their digests.
     pub(super) known: BTreeMap<[u8; 24], ChunkName>,
+    /// The sequences of the chunks that earlier writers have stored for no point, by their digests.
+    pub(super) abandoned: BTreeMap<[u8; 24], u64>,
     /// What the store has taken in this attempt.
     pub(super) written_bytes: u64,
     open: VecDeque<(ChunkName, u64, Pending<()>)>,
 }
 
 impl Uploads {
-    pub(super) fn new(folder: Arc<Folder>, sequence: u64) -> Self {
-        Self { folder, sequence, known: BTreeMap::new(), written_bytes: 0, open: VecDeque::new() }
+    /// Finds the chunks that were stored after the newest point. No pruning deletes them before there is a newer one.
+    pub(super) fn open(
+        folder: Arc<Folder>,
+        sequence: u64,
+        newest: u64,
+    ) -> Result<Self, BackupError> {
+        let ids =
+            folder.store.list(&folder.chunks_folder(), &format!("{newest:016x}g"), |name, _| {
+                bytes_of(name.rsplit('/').next()?)
+            })?;
+        let later = ids.iter().filter(|id| (newest + 1..sequence).contains(&sequence_in(id)));
+        let abandoned = later
+            .map(|id| (*id.last_chunk().expect("a name has 32 bytes"), sequence_in(id)))
+            .collect();
+        Ok(Self {
+            folder,
+            sequence,
+            known: BTreeMap::new(),
+            abandoned,
+            written_bytes: 0,
+            open: VecDeque::new(),
+        })
     }
 
     pub(super) fn begin_attempt(&mut self) {
@@ -34,6 +58,9 @@ impl Uploads {
         let open = || self.open.iter().map(|it| &it.0).find(|it| it.digest() == digest);
         if let Some(known) = self.known.get(&digest).or_else(open) {
             return Ok(*known);
+        }
+        if let Some(sequence) = self.abandoned.get(&digest) {
+            return Ok(ChunkName::in_store(*sequence, digest, content.len() as u64));
         }
         while self.open.len() >= REQUESTS_MAX
             || self.open.iter().map(|it| it.1).sum::<u64>() >= REQUEST_BYTES_MAX
