@@ -130,7 +130,7 @@ pub(crate) async fn serve_clients(
     };
     let mut services: Vec<_> =
         plan.services.iter().map(|it| (it.start)(&parts, &mut frontend)).collect();
-    services.push(Arc::new(ScheduledBackups::new(&frontend.access_control, parts.files.clone())));
+    services.push(ScheduledBackups::new(&frontend.access_control, parts.files.clone()));
     services.push(Arc::new(JobsMonitor::new(compute.add_services(Routes::default()))));
     for task in RunningServices::install(&mut frontend, services) {
         tasks.spawn(task);

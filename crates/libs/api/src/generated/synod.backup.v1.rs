@@ -1022,6 +1022,15 @@ pub struct Cluster {
     /// It still waits for the files of an earlier backup.
     #[prost(bool, tag = "15")]
     pub is_restore_pending: bool,
+    /// Only in ExportCluster: it had all the states that follow at the same time.
+    #[prost(bool, tag = "16")]
+    pub is_one_moment: bool,
+    /// The cluster version whose defaults it has; 0 for those of the oldest releases.
+    #[prost(uint32, tag = "17")]
+    pub defaults_version: u32,
+    /// The number of copies of its data.
+    #[prost(uint32, tag = "18")]
+    pub copies: u32,
 }
 /// A service with groups of its own. ExportCluster sends the state of its service group, and then those of its data groups.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1694,7 +1703,7 @@ pub struct BackupSchedule {
     pub warn_after_ms: u64,
 }
 /// Times are those of the cluster, since 1970.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct BackupProgress {
     /// The member that makes the backups; 0 until one has begun.
     #[prost(uint64, tag = "1")]
@@ -1738,7 +1747,80 @@ pub struct BackupProgress {
     /// Why that has failed since; empty if it has not.
     #[prost(string, tag = "16")]
     pub maintenance_error: ::prost::alloc::string::String,
+    /// The time of the point with `sequence`.
+    #[prost(uint64, tag = "17")]
+    pub sequence_ms: u64,
+    /// The point that a runner was about to write last.
+    #[prost(uint64, tag = "18")]
+    pub announced_sequence: u64,
+    #[prost(uint64, tag = "19")]
+    pub announced_ms: u64,
+    /// The number of this cluster's last claim to its folder.
+    #[prost(uint64, tag = "20")]
+    pub claim: u64,
+    /// When a point of another copy of the cluster last hid one of this copy; 0 after a new schedule.
+    #[prost(uint64, tag = "21")]
+    pub fork_ms: u64,
+    /// The time of the first of the complete points in a row that are not one moment; 0 if the newest one is.
+    #[prost(uint64, tag = "22")]
+    pub not_one_moment_since_ms: u64,
+    /// The time of the oldest point.
+    #[prost(uint64, tag = "23")]
+    pub oldest_ms: u64,
+    /// What the last point has of the groups of services.
+    #[prost(message, repeated, tag = "24")]
+    pub revisions: ::prost::alloc::vec::Vec<GroupRevision>,
+    /// The last point lacks files, because their first copy is under way.
+    #[prost(bool, tag = "25")]
+    pub is_provisional: bool,
+    /// The next complete point takes an inventory.
+    #[prost(bool, tag = "26")]
+    pub wants_inventory: bool,
+    /// The name of the last point that has, and the result.
+    #[prost(string, tag = "27")]
+    pub inventory_point: ::prost::alloc::string::String,
+    #[prost(message, repeated, tag = "28")]
+    pub inventories: ::prost::alloc::vec::Vec<GroupInventory>,
+    #[prost(message, optional, tag = "29")]
+    pub rehearsal: ::core::option::Option<Rehearsal>,
 }
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GroupRevision {
+    #[prost(uint64, tag = "1")]
+    pub group: u64,
+    #[prost(int64, tag = "2")]
+    pub revision: i64,
+}
+/// The number of keys and batches in a pinned state, and their digest.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GroupInventory {
+    /// 0 for the files.
+    #[prost(uint64, tag = "1")]
+    pub group: u64,
+    #[prost(uint64, tag = "2")]
+    pub records: u64,
+    #[prost(fixed64, tag = "3")]
+    pub digest: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Rehearsal {
+    /// The name of the point that was restored.
+    #[prost(string, tag = "1")]
+    pub point: ::prost::alloc::string::String,
+    /// When it was recorded.
+    #[prost(uint64, tag = "2")]
+    pub ended_ms: u64,
+    /// What the restore took, and an estimate of what it wrote.
+    #[prost(uint64, tag = "3")]
+    pub duration_ms: u64,
+    #[prost(uint64, tag = "4")]
+    pub bytes: u64,
+    /// Empty if the restored data was equal to the cluster's.
+    #[prost(string, tag = "5")]
+    pub error: ::prost::alloc::string::String,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ConfirmLiveRequest {}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SetScheduleRequest {
     /// Without one, only a cluster that never had a schedule takes the key.
@@ -1751,10 +1833,14 @@ pub struct SetScheduleRequest {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct StopScheduleRequest {}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct RunScheduleRequest {}
+pub struct RunScheduleRequest {
+    /// Sets `progress.wants_inventory`. From cluster version 5.
+    #[prost(bool, tag = "1")]
+    pub takes_inventory: bool,
+}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ShowScheduleRequest {}
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ScheduleStatus {
     /// Absent if no backups are scheduled.
     #[prost(message, optional, tag = "1")]
@@ -1920,6 +2006,57 @@ pub mod scheduled_backups_client {
                 .insert(GrpcMethod::new("synod.backup.v1.ScheduledBackups", "Run"));
             self.inner.unary(req, path, codec).await
         }
+        /// Notes the result of a rehearsal, with the present time. Can be repeated. From cluster version 5.
+        pub async fn record_rehearsal(
+            &mut self,
+            request: impl tonic::IntoRequest<super::Rehearsal>,
+        ) -> std::result::Result<tonic::Response<super::ScheduleStatus>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/synod.backup.v1.ScheduledBackups/RecordRehearsal",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new(
+                        "synod.backup.v1.ScheduledBackups",
+                        "RecordRehearsal",
+                    ),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// Lets a restored cluster use the outside addresses that it has inherited. `Set` with a schedule does that, too.
+        pub async fn confirm_live(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ConfirmLiveRequest>,
+        ) -> std::result::Result<tonic::Response<super::ScheduleStatus>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/synod.backup.v1.ScheduledBackups/ConfirmLive",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("synod.backup.v1.ScheduledBackups", "ConfirmLive"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
         /// What the member knows, also without a majority.
         pub async fn show(
             &mut self,
@@ -1971,6 +2108,16 @@ pub mod scheduled_backups_server {
         async fn run(
             &self,
             request: tonic::Request<super::RunScheduleRequest>,
+        ) -> std::result::Result<tonic::Response<super::ScheduleStatus>, tonic::Status>;
+        /// Notes the result of a rehearsal, with the present time. Can be repeated. From cluster version 5.
+        async fn record_rehearsal(
+            &self,
+            request: tonic::Request<super::Rehearsal>,
+        ) -> std::result::Result<tonic::Response<super::ScheduleStatus>, tonic::Status>;
+        /// Lets a restored cluster use the outside addresses that it has inherited. `Set` with a schedule does that, too.
+        async fn confirm_live(
+            &self,
+            request: tonic::Request<super::ConfirmLiveRequest>,
         ) -> std::result::Result<tonic::Response<super::ScheduleStatus>, tonic::Status>;
         /// What the member knows, also without a majority.
         async fn show(
@@ -2174,6 +2321,97 @@ pub mod scheduled_backups_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = RunSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/synod.backup.v1.ScheduledBackups/RecordRehearsal" => {
+                    #[allow(non_camel_case_types)]
+                    struct RecordRehearsalSvc<T: ScheduledBackups>(pub Arc<T>);
+                    impl<
+                        T: ScheduledBackups,
+                    > tonic::server::UnaryService<super::Rehearsal>
+                    for RecordRehearsalSvc<T> {
+                        type Response = super::ScheduleStatus;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::Rehearsal>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ScheduledBackups>::record_rehearsal(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RecordRehearsalSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/synod.backup.v1.ScheduledBackups/ConfirmLive" => {
+                    #[allow(non_camel_case_types)]
+                    struct ConfirmLiveSvc<T: ScheduledBackups>(pub Arc<T>);
+                    impl<
+                        T: ScheduledBackups,
+                    > tonic::server::UnaryService<super::ConfirmLiveRequest>
+                    for ConfirmLiveSvc<T> {
+                        type Response = super::ScheduleStatus;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ConfirmLiveRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ScheduledBackups>::confirm_live(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ConfirmLiveSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

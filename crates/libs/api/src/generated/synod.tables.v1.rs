@@ -661,7 +661,9 @@ pub mod tables_server {
                 "/synod.tables.v1.Tables/BeginRestore" => {
                     #[allow(non_camel_case_types)]
                     struct BeginRestoreSvc<T: Tables>(pub Arc<T>);
-                    impl<T: Tables> tonic::server::UnaryService<super::BeginRestoreRequest>
+                    impl<
+                        T: Tables,
+                    > tonic::server::UnaryService<super::BeginRestoreRequest>
                     for BeginRestoreSvc<T> {
                         type Response = super::BeginRestoreResponse;
                         type Future = BoxFuture<
@@ -704,7 +706,9 @@ pub mod tables_server {
                 "/synod.tables.v1.Tables/RestoreItems" => {
                     #[allow(non_camel_case_types)]
                     struct RestoreItemsSvc<T: Tables>(pub Arc<T>);
-                    impl<T: Tables> tonic::server::UnaryService<super::RestoreItemsRequest>
+                    impl<
+                        T: Tables,
+                    > tonic::server::UnaryService<super::RestoreItemsRequest>
                     for RestoreItemsSvc<T> {
                         type Response = super::RestoreItemsResponse;
                         type Future = BoxFuture<
@@ -747,7 +751,9 @@ pub mod tables_server {
                 "/synod.tables.v1.Tables/FinishRestore" => {
                     #[allow(non_camel_case_types)]
                     struct FinishRestoreSvc<T: Tables>(pub Arc<T>);
-                    impl<T: Tables> tonic::server::UnaryService<super::FinishRestoreRequest>
+                    impl<
+                        T: Tables,
+                    > tonic::server::UnaryService<super::FinishRestoreRequest>
                     for FinishRestoreSvc<T> {
                         type Response = super::FinishRestoreResponse;
                         type Future = BoxFuture<

@@ -343,7 +343,9 @@ pub mod tree_server {
                 "/synod.tree.v1.Tree/RestoreZnodes" => {
                     #[allow(non_camel_case_types)]
                     struct RestoreZnodesSvc<T: Tree>(pub Arc<T>);
-                    impl<T: Tree> tonic::server::UnaryService<super::RestoreZnodesRequest>
+                    impl<
+                        T: Tree,
+                    > tonic::server::UnaryService<super::RestoreZnodesRequest>
                     for RestoreZnodesSvc<T> {
                         type Response = super::RestoreZnodesResponse;
                         type Future = BoxFuture<

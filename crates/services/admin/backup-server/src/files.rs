@@ -1,24 +1,67 @@
 //! Adds the files to a point. It reads only the bytes that the point before lacks, also after a rename or an append.
 
+use crate::limits::COPYING_PER_READING;
 use crate::runner::{Member, unavailable};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
 use synod_backup::repository::{EarlierFiles, IndexWriter, PointWriter};
 use synod_backup::{BackupError, BlobId, FileRecord, FilesPart, Record};
 use synod_files_server::{Error, Name, Object, Saved, State};
-use synod_mvcc::Revision;
+use synod_mvcc::{Inventory, Revision};
 
-/// Returns what the manifest says of them; `None` if there are none. It counts only lost objects, and keeps those and the master
-/// keys until the next base.
+/// What a point has of the files.
+pub(crate) enum SavedFiles {
+    /// The cluster has none.
+    None,
+    /// The next point builds on them, but no restore uses them.
+    Some,
+    /// What the manifest says of them. It counts only lost objects, and keeps those and the master keys until the next base.
+    All(FilesPart),
+}
+
+/// Counts and hashes the buckets, versions and definitions, as far as a restore keeps them. Checksums stand for the contents.
+///
+/// # Errors
+/// The state cannot be read.
+pub fn inventory_of_files(state: &State) -> Result<Inventory, Error> {
+    let mut inventory = Inventory::default();
+    let mut after = Bytes::new();
+    loop {
+        let page = state.saved_after(&after)?;
+        if page.is_empty() {
+            return Ok(inventory);
+        }
+        for saved in page {
+            after = saved.key();
+            match &saved {
+                Saved::Object(_, object) => {
+                    inventory.add(&[
+                        &after,
+                        &object.size.to_le_bytes(),
+                        &object.crc64.to_le_bytes(),
+                    ]);
+                }
+                Saved::Bucket(..) | Saved::Definition(_) => {
+                    inventory.add(&[&after, &saved.value()])
+                }
+            }
+        }
+    }
+}
+
+/// With a `slice`, it stops copying after about that time, unless it builds on all files of an earlier point.
 pub(crate) fn save(
     member: &Member,
     point: &mut PointWriter<'_>,
     state: &State,
-) -> Result<Option<FilesPart>, BackupError> {
+    slice: Option<Duration>,
+) -> Result<SavedFiles, BackupError> {
     if !state.has_saved_records().map_err(unavailable)? {
-        return Ok(None);
+        return Ok(SavedFiles::None);
     }
     let before = point.earlier_files_part();
+    let slice = slice.filter(|_| before.is_none());
     let since = before.as_ref().map(|it| Revision(it.revision.cast_signed()));
     let changed = since
         .map(|it| state.saved_keys_changed_after(it))
@@ -36,11 +79,13 @@ pub(crate) fn save(
         ..before.filter(|_| earlier.is_none()).unwrap_or_default()
     };
     let mut saver = Saver { member, state, index, kept: kept.unwrap_or_default(), part };
+    let mut has_all = true;
     match earlier {
-        Some(earlier) => saver.add_all(earlier)?,
+        Some(earlier) => has_all = saver.add_all(earlier, slice)?,
         None => changed.into_iter().flatten().try_for_each(|key| saver.add_changed(key))?,
     }
-    saver.index.finish().map(|()| Some(saver.part))
+    saver.index.finish()?;
+    Ok(if has_all { SavedFiles::All(saver.part) } else { SavedFiles::Some })
 }
 
 /// The earlier records of the large blobs that changed keys had, and that changed keys have now. A small one is read from the
@@ -82,16 +127,37 @@ struct Saver<'a, 'b> {
 }
 
 impl Saver<'_, '_> {
-    fn add_all(&mut self, mut earlier: EarlierFiles) -> Result<(), BackupError> {
+    /// Returns whether it has. Once the slice is used up, it adds only the records that the earlier point has, too.
+    fn add_all(
+        &mut self,
+        mut earlier: EarlierFiles,
+        slice: Option<Duration>,
+    ) -> Result<bool, BackupError> {
+        let began = Instant::now();
+        let mut copying = Duration::ZERO;
+        let mut has_all = true;
         let mut after = Bytes::new();
         loop {
             let page = self.member.ask(async { self.state.saved_after(&after) })?;
             if page.is_empty() {
-                return Ok(());
+                return Ok(has_all);
             }
             for saved in page {
                 after = saved.key();
-                self.add(saved, earlier.find(&after)?)?;
+                if let Some(found) = earlier.find(&after)? {
+                    self.add(saved, Some(found))?;
+                    continue;
+                }
+                let reading = began.elapsed().saturating_sub(copying);
+                has_all &=
+                    slice.is_none_or(|slice| copying < slice.max(COPYING_PER_READING * reading));
+                if has_all {
+                    let copy_began = Instant::now();
+                    self.add(saved, None)?;
+                    copying += copy_began.elapsed();
+                } else if !earlier.reaches(&after)? {
+                    return Ok(false);
+                }
             }
         }
     }

@@ -7,14 +7,18 @@
 //! # Invariants
 //! - A runner has a term of its own, and records nothing once a later one has begun. It prunes only up to a point that every later
 //!   runner finds.
-//! - No write waits for the store: commits over several groups pause only while the states are pinned.
+//! - A point counts as done only if a restore would choose it, and a runner announces it before it writes it.
+//! - No write waits for the store: writes pause only while the states are pinned.
 //! - No request returns the recovery key or the store's secret.
 //!
 //! # Tests
 //! `synod-backup` tests the format and the pruning. `tests/backups/` of the system tests runs real clusters and stores.
 
 mod files;
+mod fork;
+mod history;
 mod limits;
+mod outcome;
 mod point;
 mod records;
 mod report;
@@ -22,11 +26,13 @@ mod requests;
 mod runner;
 mod supervisor;
 
-pub use point::{ACCESS_KEYS_SECRET, FILES_KEYS_SECRET};
+pub use files::inventory_of_files;
+pub use point::{ACCESS_KEYS_SECRET, FILES_KEYS_SECRET, cluster_of};
 pub use records::{RECOVERY_KEY, store_address};
 pub use requests::Error;
 
-use synod_access::{Access, AccessControl, Context};
+use std::sync::Arc;
+use synod_access::{Access, AccessControl, Context, HistoryReader};
 use synod_consensus::GroupId;
 use synod_files_server::Files;
 
@@ -39,10 +45,14 @@ pub struct ScheduledBackups {
 }
 
 impl ScheduledBackups {
-    /// Call [`ScheduledBackups::run`].
+    /// Call [`ScheduledBackups::run`], and keep the result as long as the node runs: compactions ask it.
     #[must_use]
-    pub fn new(access_control: &AccessControl, files: Files) -> Self {
-        Self { meta: access_control.as_node(Context::new(GroupId::META)), files }
+    pub fn new(access_control: &AccessControl, files: Files) -> Arc<Self> {
+        let backups =
+            Arc::new(Self { meta: access_control.as_node(Context::new(GroupId::META)), files });
+        let reader: Arc<dyn HistoryReader> = backups.clone();
+        backups.meta.environment().history_reader.install(Arc::downgrade(&reader));
+        backups
     }
 
     fn now_ms(&self) -> u64 {

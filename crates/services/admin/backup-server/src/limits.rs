@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-/// The shortest interval of backups. Each pauses the commits over several groups for some milliseconds.
+/// The shortest interval of backups. Each pauses writes for some milliseconds.
 pub(crate) const EVERY_MS_MIN: u64 = 1000;
 
 /// The longest of any duration in a schedule: a century, far from an overflow.
 pub(crate) const DURATION_MS_MAX: u64 = 100 * 366 * 24 * 3600 * 1000;
 
-/// The most points that a schedule keeps in a row. Every maintenance reads them all.
+/// The most points that a schedule keeps in a row. A runner's first maintenance reads them all.
 pub(crate) const POINTS_MAX: u64 = 200_000;
 
 /// The size of a schedule, which every member reads often. A machine's whole bundle of CAs has about half of it.
@@ -42,3 +42,21 @@ pub(crate) const MAINTENANCE_RETRY_DELAY_MS: u64 = 10 * 60 * 1000;
 
 /// How much higher the nice value of a backup's threads is. Beside a busy thread, each still gets a quarter of a core.
 pub(crate) const NICENESS: i32 = 5;
+
+/// How long the very first point copies files before it is written without the rest. Until then, not even the keys have a backup.
+pub(crate) const FIRST_FILES_SLICE: Duration = Duration::from_secs(10);
+
+/// The same for the next points, until one has all files. Each reads the names of all files that were copied.
+pub(crate) const FILES_SLICE: Duration = Duration::from_secs(5 * 60);
+
+/// A slice copies at least so many times as long as it reads those names, so that the first copy takes at most a quarter longer.
+pub(crate) const COPYING_PER_READING: u32 = 4;
+
+/// How long after a point the groups of services keep their history for the next one.
+pub(crate) const HISTORY_WAIT_MS_MAX: u64 = 2 * 3600 * 1000;
+
+/// For how long points may not be one moment before health warns. Single ones are usual while a member fails.
+pub(crate) const NOT_ONE_MOMENT_MS_TO_WARN: u64 = 10 * 60 * 1000;
+
+/// The length of the texts of a rehearsal, in characters. Every point rewrites their record.
+pub(crate) const REHEARSAL_CHARACTERS_MAX: usize = 500;

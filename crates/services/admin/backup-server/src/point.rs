@@ -1,17 +1,24 @@
 //! Pins the cluster, and writes what has changed as one point.
 
+use crate::files::{SavedFiles, inventory_of_files};
+use crate::limits::{FILES_SLICE, FIRST_FILES_SLICE};
 use crate::records::{RECOVERY_KEY, below};
 use crate::runner::{Member, unavailable};
 use bytes::Bytes;
+use std::collections::BTreeMap;
 use synod_access::{
     BackupSource, KeySpaceSettings, PinnedCluster, PinnedKeySpace, PinnedService, PinnedState,
 };
+use synod_api::synod::backup::v1::{GroupInventory, GroupRevision};
+use synod_auth::Accounts;
 use synod_backup::repository::{Chain, PointName, PointWriter};
 use synod_backup::{
-    BackupError, Cluster, KeySpace, Manifest, Missing, Part, Record, SavedService, Source,
+    BackupError, Cluster, ClusterSettings, KeySpace, Manifest, Missing, Part, Record, SavedService,
+    Source,
 };
 use synod_consensus::GroupId;
 use synod_files_server::{MasterKeys, State};
+use synod_mvcc::Inventory;
 
 /// The name of the master secret of access keys among the secrets of a point.
 pub const ACCESS_KEYS_SECRET: &str = "secret/access-keys";
@@ -29,6 +36,9 @@ pub(crate) struct Attempt<'a> {
     pub(crate) holds_files: bool,
     /// Whether it goes on without the groups that cannot be read.
     pub(crate) may_be_incomplete: bool,
+    /// Whether it goes on without the files that it cannot copy in time.
+    pub(crate) may_be_provisional: bool,
+    pub(crate) takes_inventory: bool,
 }
 
 /// A point that counts.
@@ -39,6 +49,18 @@ pub(crate) struct Written {
     pub(crate) lack: Option<String>,
     /// Whether it lacks a master key, which another member may have.
     pub(crate) lacks_key: bool,
+    /// Whether the next point must go on with the first copy of the files.
+    pub(crate) is_provisional: bool,
+    pub(crate) is_one_moment: bool,
+    /// Of the groups of services.
+    pub(crate) revisions: Vec<GroupRevision>,
+    pub(crate) inventories: Option<Vec<GroupInventory>>,
+}
+
+impl Written {
+    pub(crate) fn is_complete(&self) -> bool {
+        self.lack.is_none() && !self.is_provisional
+    }
 }
 
 struct Saver<'a> {
@@ -46,6 +68,7 @@ struct Saver<'a> {
     point: PointWriter<'a>,
     manifest: Manifest,
     lack: Option<String>,
+    is_provisional: bool,
 }
 
 impl<'a> Attempt<'a> {
@@ -56,12 +79,20 @@ impl<'a> Attempt<'a> {
             .holds_files
             .then(|| member.wait(backups.files.export(&backups.meta)))
             .transpose()?;
-        let PinnedCluster { source, keys, key_spaces, services } =
+        let PinnedCluster { source, is_one_moment, accounts, keys, key_spaces, services } =
             member.ask(backups.meta.pin_cluster(Vec::new()))?;
-        let point = chain.begin(member.wait(backups.meta.environment().clock.stamp_ms())? + 1)?;
-        let mut saver =
-            Saver { attempt: self, manifest: manifest(&source, point.time()), point, lack: None };
-        let secrets = saver.accounts()?;
+        let mut point =
+            chain.begin(member.wait(backups.meta.environment().clock.stamp_ms())? + 1)?;
+        point.inventories = self.takes_inventory.then(BTreeMap::new);
+        let manifest = Manifest {
+            time: point.time(),
+            cluster: cluster_of(&source),
+            is_restore_pending: source.is_restore_pending,
+            is_one_moment,
+            ..Manifest::default()
+        };
+        let mut saver = Saver { attempt: self, manifest, point, lack: None, is_provisional: false };
+        let secrets = saver.accounts(&accounts)?;
         let keys = saver.group(GroupId::DEFAULT, "the keys", Some(Box::new(keys)))?;
         saver.manifest.parts.push(keys.map_err(BackupError::Source)?);
         key_spaces.into_iter().try_for_each(|it| saver.key_space(it))?;
@@ -71,31 +102,61 @@ impl<'a> Attempt<'a> {
         others.into_iter().try_for_each(|(pinned, (_, group))| saver.service(pinned, *group))?;
         files.into_iter().try_for_each(|(pinned, _)| saver.files(pinned))?;
         let lacks_key = saver.secrets(secrets)?;
-        let Saver { mut point, manifest, lack, .. } = saver;
+        let Saver { mut point, mut manifest, lack, is_provisional, .. } = saver;
+        // It may have older states of some groups.
+        manifest.is_one_moment &= lack.is_none();
         point.await_chunks()?;
-        member.record(|_| {})?;
-        Ok(Written { read_bytes: point.read_bytes, name: point.finish(manifest)?, lack, lacks_key })
+        let id = point.id();
+        member.record(|progress| {
+            progress.announced_sequence = id.sequence;
+            progress.announced_ms = id.time_ms;
+        })?;
+        Ok(Written {
+            read_bytes: point.read_bytes,
+            lack,
+            lacks_key,
+            is_provisional,
+            is_one_moment: manifest.is_one_moment,
+            revisions: revisions_of_services(&manifest),
+            inventories: point.inventories.take().map(listed),
+            name: point.finish(manifest)?,
+        })
     }
 }
 
-fn manifest(source: &BackupSource, time: String) -> Manifest {
-    let cluster = Cluster {
+/// What a manifest says of a cluster.
+#[must_use]
+pub fn cluster_of(source: &BackupSource) -> Cluster {
+    let settings = ClusterSettings {
+        defaults_version: source.defaults_version.unwrap_or(0),
+        copies: source.copies.count() as u32,
+    };
+    Cluster {
         id: source.cluster,
         predecessor: source.predecessor,
         consensus: Some(source.consensus.to_string()),
-    };
-    Manifest { time, cluster, is_restore_pending: source.is_restore_pending, ..Manifest::default() }
+        settings: settings.at_version(source.cluster_version),
+    }
+}
+
+fn revisions_of_services(manifest: &Manifest) -> Vec<GroupRevision> {
+    let parts =
+        manifest.services.iter().flat_map(|service| service.data.iter().chain([&service.part]));
+    let revision =
+        |part: &Part| GroupRevision { group: part.source.group, revision: part.source.revision };
+    parts.map(revision).collect()
+}
+
+fn listed(inventories: BTreeMap<u64, Inventory>) -> Vec<GroupInventory> {
+    let entry = |(group, Inventory { records, digest })| GroupInventory { group, records, digest };
+    inventories.into_iter().map(entry).collect()
 }
 
 impl Saver<'_> {
-    /// Returns the secrets of the same moment.
-    fn accounts(&mut self) -> Result<Vec<Record>, BackupError> {
-        let (member, backups) = (self.attempt.member, &self.attempt.member.backups);
-        let (accounts, secret) = member.ask(
-            backups
-                .meta
-                .read_accounts(|it| (it.records([0; 32]), it.master_secret().map(|it| it.0))),
-        )?;
+    /// Returns the secrets that belong to them.
+    fn accounts(&mut self, accounts: &Accounts) -> Result<Vec<Record>, BackupError> {
+        let backups = &self.attempt.member.backups;
+        let secret = accounts.master_secret().map(|secret| secret.0);
         let mut secrets = Vec::from_iter(
             secret.map(|it| (ACCESS_KEYS_SECRET.into(), Bytes::copy_from_slice(&it))),
         );
@@ -107,7 +168,7 @@ impl Saver<'_> {
                 .map_err(unavailable)?;
             secrets.extend(records.into_iter().map(|it| (it.key, it.value)));
         }
-        self.point.accounts(GroupId::DEFAULT.0, accounts).map(|()| secrets)
+        self.point.accounts(GroupId::DEFAULT.0, accounts.records([0; 32])).map(|()| secrets)
     }
 
     /// Saves them with the master keys of this member. If the files need others, those come from the point before. Returns
@@ -187,15 +248,28 @@ impl Saver<'_> {
     }
 
     fn files(&mut self, pinned: PinnedService) -> Result<(), BackupError> {
-        let saved = pinned
-            .state
-            .map_err(unavailable)
-            .and_then(|it| crate::files::save(self.attempt.member, &mut self.point, &State(it)));
-        let saved = self
-            .tolerate(saved, "the files")?
-            .or_else(|_| self.point.keep_stale_files().map(Some).ok_or(()));
-        (self.manifest.leaves_out_files, self.manifest.files) =
-            (saved.is_err(), saved.ok().flatten());
+        let slice = if self.point.has_predecessor() { FILES_SLICE } else { FIRST_FILES_SLICE };
+        let slice = self.attempt.may_be_provisional.then_some(slice);
+        let saved = pinned.state.map_err(unavailable).and_then(|state| {
+            let state = State(state);
+            let saved = crate::files::save(self.attempt.member, &mut self.point, &state, slice)?;
+            if let (SavedFiles::All(_), Some(inventories)) = (&saved, &mut self.point.inventories) {
+                inventories.insert(0, inventory_of_files(&state).map_err(unavailable)?);
+            }
+            Ok(saved)
+        });
+        match self.tolerate(saved, "the files")? {
+            Ok(SavedFiles::None) => {}
+            Ok(SavedFiles::All(part)) => self.manifest.files = Some(part),
+            Ok(SavedFiles::Some) => {
+                self.manifest.leaves_out_files = true;
+                self.is_provisional = true;
+            }
+            Err(_) => {
+                self.manifest.files = self.point.keep_stale_files();
+                self.manifest.leaves_out_files = self.manifest.files.is_none();
+            }
+        }
         Ok(())
     }
 

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use prost::Message;
 use synod_access::{Access, Decision, Failure, FirstState};
 use synod_api::synod::backup::v1::{BackupProgress, BackupSchedule, BackupStore};
-use synod_backup::repository::{RecoveryKey, StoreAddress};
+use synod_backup::repository::{Lineage, PointId, RecoveryKey, StoreAddress};
 use synod_catalog::PutIfUnchanged;
 use synod_mvcc::{KeyRange, KeyValue, Range, Reader};
 
@@ -103,6 +103,18 @@ impl Records {
             Ok(Decision::Propose(write.command(), result))
         };
         meta.update(&[], FirstState::Confirmed, decide).await
+    }
+
+    pub(crate) fn lineage(&self) -> Lineage {
+        let progress = &self.progress;
+        Lineage {
+            recorded: PointId { sequence: progress.sequence, time_ms: progress.sequence_ms },
+            announced: PointId {
+                sequence: progress.announced_sequence,
+                time_ms: progress.announced_ms,
+            },
+            claim: progress.claim,
+        }
     }
 
     /// Whether a member that has begun in this term is still the runner.

@@ -1,9 +1,9 @@
 //! The findings and metrics of scheduled backups. All follow from group 0, so they do not depend on the runner.
 
 use crate::ScheduledBackups;
-use crate::limits::FAILURES_TO_WARN;
+use crate::limits::{FAILURES_TO_WARN, NOT_ONE_MOMENT_MS_TO_WARN};
 use crate::records::{Records, store_address};
-use synod_access::MemberProblem;
+use synod_access::{Failure, MemberProblem};
 use synod_frontend::MetricsText;
 
 impl ScheduledBackups {
@@ -53,6 +53,56 @@ impl ScheduledBackups {
             format!("have damaged or missing objects: {}", progress.damaged_objects),
             "New backups have that data again. `synod backup verify` names the older ones that lack it. Check the store, and that no rule expires its objects.",
         );
+        let since_ms = progress.not_one_moment_since_ms;
+        let lasted_ms = if since_ms == 0 { 0 } else { progress.point_ms.saturating_sub(since_ms) };
+        set(
+            "backup-not-one-moment",
+            lasted_ms >= NOT_ONE_MOMENT_MS_TO_WARN,
+            format!(
+                "have not been one moment for {} minutes: each may have a write without an earlier one of another service",
+                lasted_ms / 60_000
+            ),
+            "Below cluster version 5, run `synod cluster upgrade`. Otherwise `synod doctor` shows which member or link is slow.",
+        );
+        let fork_age_ms = self.now_ms().saturating_sub(progress.fork_ms);
+        set(
+            "backup-forked",
+            progress.fork_ms > 0 && fork_age_ms < schedule.keep_all_ms,
+            format!(
+                "include some of another copy of this cluster, such as a clone of its machines, from before {} s ago",
+                fork_age_ms / 1000
+            ),
+            "The newest backup is this cluster's again, but a restore with --at may get the copy's data. Stop the copy, and run `synod backup schedule` again.",
+        );
+        let failed = progress
+            .rehearsal
+            .as_ref()
+            .map(|rehearsal| rehearsal.error.as_str())
+            .unwrap_or_default();
+        set(
+            "backup-rehearsal-failed",
+            !failed.is_empty(),
+            format!("have failed their last rehearsal: {failed}"),
+            "Run `synod backup verify`, and repeat `synod backup rehearse`. If the data differs again, schedule backups to a new prefix, and report a bug.",
+        );
+    }
+
+    /// Returns whether this is a restored cluster that holds its outside addresses back.
+    pub(crate) fn report_unconfirmed_restore(&self, leads: bool) -> Result<bool, Failure> {
+        const KIND: &str = "restore-unconfirmed";
+        let is_unconfirmed = self.is_unconfirmed()?;
+        let problems = &self.meta.environment().problems;
+        if is_unconfirmed && leads {
+            problems.raise(MemberProblem {
+                kind: KIND,
+                text: "The cluster was restored, and the original may still run. So its sagas call no service, and wait.".to_owned(),
+                remedy: "If this is the live cluster, run `synod backup schedule` or `synod backup confirm-live`. In a rehearsal, run neither.",
+                ..MemberProblem::default()
+            });
+        } else {
+            problems.clear(KIND, "");
+        }
+        Ok(is_unconfirmed)
     }
 
     /// Writes nothing unless backups are scheduled.
@@ -88,6 +138,19 @@ impl ScheduledBackups {
                 "synod_backup_stored_bytes",
                 "The size of all backups after the last pruning.",
                 progress.stored_bytes,
+            ),
+            (
+                "synod_backup_one_moment",
+                "1 if the newest complete scheduled backup is a state that the cluster had.",
+                u64::from(!progress.point.is_empty() && progress.not_one_moment_since_ms == 0),
+            ),
+            (
+                "synod_backup_rehearsal_timestamp_seconds",
+                "When the last rehearsal ended; 0 if it has failed, or there was none.",
+                progress
+                    .rehearsal
+                    .filter(|last| last.error.is_empty())
+                    .map_or(0, |last| last.ended_ms / 1000),
             ),
             (
                 "synod_backup_damaged_objects",

@@ -1,18 +1,27 @@
 //! What operators ask for. The caller has checked their rights.
 
 use crate::ScheduledBackups;
-use crate::limits::{DURATION_MS_MAX, EVERY_MS_MIN, POINTS_MAX, SCHEDULE_BYTES_MAX};
+use crate::limits::{
+    DURATION_MS_MAX, EVERY_MS_MIN, POINTS_MAX, REHEARSAL_CHARACTERS_MAX, SCHEDULE_BYTES_MAX,
+};
 use crate::records::{Records, store_address};
 use prost::Message;
-use synod_access::Failure;
-use synod_api::synod::backup::v1::{BackupProgress, BackupSchedule, BackupStore, ScheduleStatus};
+use synod_access::{Decision, Failure, FirstState};
+use synod_api::synod::backup::v1::{
+    BackupProgress, BackupSchedule, BackupStore, Rehearsal, ScheduleStatus,
+};
 use synod_backup::BackupError;
 use synod_backup::repository::{Chain, RecoveryKey, Store};
+use synod_catalog::Inherited;
 use synod_files_server::Name;
+use synod_mvcc::Reader;
 use tokio::runtime::Handle;
 
 /// The cluster version that brings scheduled backups.
 const CLUSTER_VERSION: u32 = 4;
+
+/// The one that brings rehearsals.
+const REHEARSAL_VERSION: u32 = 5;
 
 /// Why a request has failed.
 #[derive(Debug)]
@@ -62,6 +71,10 @@ fn check(schedule: &BackupSchedule) -> Result<&BackupStore, Error> {
     store.as_ref().map_or_else(|| refused("the schedule names no store"), Ok)
 }
 
+fn waits_for_confirmation(meta: &Reader) -> Result<bool, Failure> {
+    Inherited::OutsideAddresses.waits(meta).map_err(|error| Failure::Fatal(error.to_string()))
+}
+
 impl ScheduledBackups {
     /// What this node knows, without any secret.
     pub fn status(&self) -> Result<ScheduleStatus, Error> {
@@ -104,14 +117,26 @@ impl ScheduledBackups {
             };
             return Ok(Records::update(&self.meta, replace).await?);
         };
-        self.try_store(check(&schedule)?.clone(), key.clone()).await?;
+        let (store, last_claim) = self.try_store(check(&schedule)?.clone(), key.clone()).await?;
+        // The operator says that this is the live copy of the cluster.
+        let claim = if last_claim > 0 { last_claim + 1 } else { 0 };
         let place = |it: &BackupSchedule| it.store.as_ref().map(|it| store_address(it).location());
         let replace = |records: &mut Records| {
-            let BackupProgress { term, sequence, .. } = records.progress;
+            let BackupProgress {
+                term,
+                sequence,
+                sequence_ms,
+                announced_sequence,
+                announced_ms,
+                ..
+            } = records.progress;
             if place(&records.schedule) != place(&schedule) {
                 records.progress = BackupProgress {
                     term,
                     sequence,
+                    sequence_ms,
+                    announced_sequence,
+                    announced_ms,
                     point_ms: self.now_ms(),
                     ..BackupProgress::default()
                 };
@@ -119,12 +144,63 @@ impl ScheduledBackups {
             if (&records.schedule.store, records.key.as_ref()) != (&schedule.store, Some(&key)) {
                 records.progress.runner = 0;
             }
-            (records.schedule, records.key) = (schedule.clone(), Some(key.clone()));
+            records.progress.claim = claim;
+            records.progress.fork_ms = 0;
+            records.schedule = schedule.clone();
+            records.key = Some(key.clone());
         };
-        Ok(Records::update(&self.meta, replace).await?)
+        Records::update(&self.meta, replace).await?;
+        if claim > 0 {
+            let cluster = self.meta.identity().cluster_id;
+            // If this fails, the cluster still has the highest claim.
+            let _ = tokio::task::spawn_blocking(move || store.claim(cluster, claim)).await;
+        }
+        self.confirm_live().await
     }
 
-    async fn try_store(&self, address: BackupStore, key: RecoveryKey) -> Result<(), Error> {
+    pub(crate) fn is_unconfirmed(&self) -> Result<bool, Failure> {
+        waits_for_confirmation(&self.meta.reader_now()?)
+    }
+
+    /// Lets a restored cluster use the outside addresses that it has inherited.
+    pub async fn confirm_live(&self) -> Result<(), Error> {
+        let decide = |meta: &Reader| {
+            Ok::<_, Failure>(match waits_for_confirmation(meta)? {
+                true => Decision::Propose(Inherited::OutsideAddresses.end(), ()),
+                false => Decision::Done(()),
+            })
+        };
+        Ok(self.meta.update(&[], FirstState::Confirmed, decide).await?)
+    }
+
+    /// Keeps the result of a rehearsal, instead of the one before.
+    pub async fn record_rehearsal(&self, mut rehearsal: Rehearsal) -> Result<(), Error> {
+        self.check_rehearsals()?;
+        rehearsal.ended_ms = self.now_ms();
+        for text in [&mut rehearsal.point, &mut rehearsal.error] {
+            *text = text
+                .replace(char::is_control, " ")
+                .chars()
+                .take(REHEARSAL_CHARACTERS_MAX)
+                .collect();
+        }
+        let record = |records: &mut Records| records.progress.rehearsal = Some(rehearsal.clone());
+        Ok(Records::update(&self.meta, record).await?)
+    }
+
+    fn check_rehearsals(&self) -> Result<(), Error> {
+        if self.meta.status().cluster_version < REHEARSAL_VERSION {
+            return refused("a rehearsal needs cluster version 5: run `synod cluster upgrade`");
+        }
+        Ok(())
+    }
+
+    /// Returns the store, and the number of the last claim to this cluster's folder.
+    async fn try_store(
+        &self,
+        address: BackupStore,
+        key: RecoveryKey,
+    ) -> Result<(Store, u64), Error> {
         let (Self { meta, files }, runtime) = (self.clone(), Handle::current());
         // A full store takes no probe, and a shorter retention may be what frees it.
         let is_known = Records::known(&meta)?.schedule.store.as_ref() == Some(&address);
@@ -138,11 +214,15 @@ impl ScheduledBackups {
                 );
                 name.is_ok_and(|name| runtime.block_on(files.open(&meta, name)).is_ok())
             };
-            Ok(!is_known && store.probe(is_here)?)
+            if !is_known && store.probe(is_here)? {
+                return Ok(None);
+            }
+            let claim = store.claim_of(meta.identity().cluster_id)?;
+            Ok(Some((store, claim)))
         });
         match tried.await.map_err(|error| Failure::Fatal(error.to_string()))? {
-            Ok(false) => Ok(()),
-            Ok(true) => refused(
+            Ok(Some(tried)) => Ok(tried),
+            Ok(None) => refused(
                 "that bucket is in this cluster itself, so its backups would be lost with it: choose a store on other machines",
             ),
             Err(error @ BackupError::OtherKey { .. }) => {
@@ -161,10 +241,17 @@ impl ScheduledBackups {
     }
 
     /// Asks for a backup now.
-    pub async fn request_backup(&self) -> Result<(), Error> {
-        let requested =
-            Records::update(&self.meta, |it| it.schedule.store.is_some().then(|| it.revision += 1))
-                .await?;
+    pub async fn request_backup(&self, takes_inventory: bool) -> Result<(), Error> {
+        if takes_inventory {
+            self.check_rehearsals()?;
+        }
+        let request = |records: &mut Records| {
+            records.schedule.store.as_ref()?;
+            records.revision += 1;
+            records.progress.wants_inventory |= takes_inventory;
+            Some(())
+        };
+        let requested = Records::update(&self.meta, request).await?;
         requested.map_or_else(
             || refused("no backups are scheduled: run `synod backup schedule s3://BUCKET/PREFIX`"),
             Ok,

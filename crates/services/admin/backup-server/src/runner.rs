@@ -6,6 +6,7 @@ use crate::limits::{
     MAINTENANCE_RETRY_DELAY_MS, MAINTENANCES_PER_RETENTION, NICENESS, RETRY_DELAY_MS,
     RETRY_DELAY_MS_MAX, SUPERVISION_INTERVAL,
 };
+use crate::outcome::Outcome;
 use crate::point::{Attempt, Written};
 use crate::records::{Records, store_address};
 use std::fmt::Display;
@@ -60,7 +61,7 @@ pub(crate) fn unavailable(cause: impl Display) -> BackupError {
     BackupError::Source(cause.to_string())
 }
 
-fn replaced() -> BackupError {
+pub(crate) fn replaced() -> BackupError {
     unavailable("this member no longer makes the backups")
 }
 
@@ -98,6 +99,10 @@ impl Member {
         }
     }
 
+    pub(crate) fn confirm_still_the_runner(&self) -> Result<(), BackupError> {
+        self.record(|_| {})
+    }
+
     /// Waits for a moment, or for a change in group 0.
     fn pause(&self) -> Result<(), BackupError> {
         let mut changed = self.backups.meta.revision_changed().map_err(unavailable)?;
@@ -108,19 +113,21 @@ impl Member {
     }
 
     /// The store is closed when the runner stops, so that no request of it lingers.
-    fn open(
-        &self,
-        Records { schedule, progress, key, .. }: &Records,
-    ) -> Result<(Store, Chain), BackupError> {
+    fn open(&self, records: &Records) -> Result<(Store, Chain), BackupError> {
+        let Records { schedule, key, .. } = records;
         let (address, key) = schedule.store.as_ref().zip(key.as_ref()).ok_or_else(replaced)?;
         let store = Store::at(store_address(address))?;
-        let chain = Chain::open(
-            &store,
-            key,
-            self.backups.meta.identity().cluster_id,
-            self.term,
-            progress.sequence,
-        )?;
+        let cluster = self.backups.meta.identity().cluster_id;
+        let chain = match Chain::open(&store, key, cluster, self.term, records.lineage()) {
+            Err(BackupError::LaterWriter { term, .. }) => return Err(self.end_for_term_above(term)),
+            opened => opened?,
+        };
+        if let Some(point) = chain.foreign_point() {
+            warn!(
+                "this cluster has not made the newest backup, {point}: its machines were reverted or cloned. The \
+                 next backup reads everything"
+            );
+        }
         let (mut ended, closed) = (self.ended.clone(), store.clone());
         self.runtime.spawn(async move {
             let _ = ended.changed().await;
@@ -176,6 +183,17 @@ impl Runner {
         self.attempted_ms = member.backups.now_ms();
         let written = self.write_point(member, records);
         let written_bytes = self.target.as_ref().map_or(0, |(_, chain)| chain.written_bytes());
+        let written = match written {
+            Err(BackupError::LaterWriter { .. }) => match self.contest(member) {
+                // The next attempt follows at once, and serves the same request.
+                Ok(()) => return Ok(()),
+                Err(error) => Err(error),
+            },
+            written => written,
+        };
+        if written.as_ref().is_ok_and(|written| written.is_provisional) {
+            self.attempted_ms = 0;
+        }
         let error =
             written.as_ref().map_or_else(|error| Some(error.to_string()), |it| it.lack.clone());
         let is_unreadable = matches!(
@@ -188,17 +206,18 @@ impl Runner {
         let is_local = is_refused || written.as_ref().is_ok_and(|it| it.lacks_key);
         self.local_failures = if is_local { self.local_failures + 1 } else { 0 };
         let successor = self.successor(member)?;
+        let outcome = Outcome {
+            revision: records.revision,
+            earlier_failures: records.progress.failures,
+            written: written.as_ref().ok(),
+            error: error.as_deref(),
+            written_bytes,
+            duration_ms: began.elapsed().as_millis() as u64,
+        };
         member.record(|progress| {
-            (progress.served_revision, progress.error) =
-                (records.revision, error.clone().unwrap_or_default());
-            progress.failures = if error.is_some() { records.progress.failures + 1 } else { 0 };
+            outcome.apply(progress);
             progress.runner = successor.unwrap_or(progress.runner);
-            let Ok(Written { name, read_bytes, lack, .. }) = &written else { return };
-            (progress.sequence, progress.read_bytes, progress.written_bytes) =
-                (name.sequence, *read_bytes, written_bytes);
-            progress.duration_ms = began.elapsed().as_millis() as u64;
-            if lack.is_none() {
-                (progress.point, progress.point_ms) = (name.to_string(), name.time_ms);
+            if outcome.written.is_some_and(Written::is_complete) {
                 progress.maintained_ms = self.verified_ms.unwrap_or(progress.maintained_ms);
             }
         })?;
@@ -207,7 +226,9 @@ impl Runner {
             if records.progress.failures == 0 {
                 warn!("a scheduled backup has failed, and is retried: {error}");
             }
-        } else if let (Ok(Written { name, .. }), Some((store, _))) = (written, &self.target) {
+        } else if let (Ok(Written { name, is_provisional: false, .. }), Some((store, _))) =
+            (written, &self.target)
+        {
             let (origin, directory) =
                 (BackupRecord::CLUSTER.to_owned(), store.location().to_owned());
             let bytes = records.progress.stored_bytes.max(written_bytes);
@@ -237,8 +258,18 @@ impl Runner {
             may_be_incomplete: self
                 .unreadable_since
                 .is_some_and(|it| it.elapsed() >= INCOMPLETE_AFTER),
+            may_be_provisional: records.progress.point.is_empty(),
+            takes_inventory: records.progress.wants_inventory,
         };
-        attempt.write(chain)
+        let written = attempt.write(chain)?;
+        chain.confirm_newest(written.name)?;
+        Ok(written)
+    }
+
+    /// Gives up the chain after a foreign point has hidden its newest one.
+    fn contest(&mut self, member: &Member) -> Result<(), BackupError> {
+        self.attempted_ms = 0;
+        self.target.take().map_or(Ok(()), |(store, _)| member.claim_folder(&store))
     }
 
     /// The member that should try instead of this one.
@@ -294,11 +325,20 @@ impl Runner {
                         .record(|progress| progress.maintenance_error = error.to_string());
                 }
             };
+        if found.has_later_writer {
+            // The next attempt meets the same error, and reports it.
+            let _ = self.contest(member);
+        }
+        if found.is_outdated {
+            self.maintenance_ms = 0;
+            return Ok(());
+        }
         self.target.iter_mut().for_each(|(_, chain)| chain.repair(&found));
         self.verified_ms = Some(self.maintenance_ms);
         member.record(|progress| {
             (progress.points, progress.stored_bytes, progress.damaged_objects) =
                 (found.points, found.stored_bytes, found.damaged_objects);
+            progress.oldest_ms = found.oldest_ms;
             progress.maintenance_error.clear();
             if found.damaged_objects == 0 && progress.failures == 0 {
                 progress.maintained_ms = self.maintenance_ms;

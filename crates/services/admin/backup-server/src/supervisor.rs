@@ -23,14 +23,15 @@ impl ScheduledBackups {
         }
     }
 
-    /// Returns whether backups are scheduled.
+    /// Returns whether there is anything to watch.
     async fn supervise(&self, running: &mut Option<Running>) -> Result<bool, Failure> {
         let (seen, own) = (Records::known(&self.meta)?, self.meta.identity().member_id);
         let (runner, leads) = (seen.progress.runner, self.meta.leadership().leader == Some(own));
         self.raise_problems(&seen, leads);
         running.take_if(|it| it.has_ended() || !seen.is_run_by(own, it.term));
+        let is_unconfirmed = self.report_unconfirmed_restore(leads)?;
         if seen.schedule.store.is_none() {
-            return Ok(false);
+            return Ok(is_unconfirmed);
         }
         if running.is_none()
             && (runner == own || (leads && !self.able_members().await?.contains(&runner)))

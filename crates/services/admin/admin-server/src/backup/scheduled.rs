@@ -70,8 +70,24 @@ impl pb::scheduled_backups_server::ScheduledBackups for Calls {
         &self,
         request: Request<pb::RunScheduleRequest>,
     ) -> Result<Response<ScheduleStatus>, Status> {
+        let (backups, request) = self.admit(request).await?;
+        respond(backups, backups.request_backup(request.takes_inventory).await)
+    }
+
+    async fn record_rehearsal(
+        &self,
+        request: Request<pb::Rehearsal>,
+    ) -> Result<Response<ScheduleStatus>, Status> {
+        let (backups, rehearsal) = self.admit(request).await?;
+        respond(backups, backups.record_rehearsal(rehearsal).await)
+    }
+
+    async fn confirm_live(
+        &self,
+        request: Request<pb::ConfirmLiveRequest>,
+    ) -> Result<Response<ScheduleStatus>, Status> {
         let (backups, _) = self.admit(request).await?;
-        respond(backups, backups.request_backup().await)
+        respond(backups, backups.confirm_live().await)
     }
 
     async fn show(

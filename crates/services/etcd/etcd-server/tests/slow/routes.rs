@@ -160,6 +160,8 @@ const ROUTES: &[Route] = &[
     ("synod.backup.v1.FileBackup/RestoreFiles", &[], Root),
     ("synod.backup.v1.FileRestore/SurveyFiles", &[], Root),
     ("synod.backup.v1.FileRestore/RestoreCopies", &[], Root),
+    ("synod.backup.v1.ScheduledBackups/ConfirmLive", &[], Root),
+    ("synod.backup.v1.ScheduledBackups/RecordRehearsal", &[], Root),
     ("synod.backup.v1.ScheduledBackups/Run", &[], Root),
     ("synod.backup.v1.ScheduledBackups/Set", &[], Root),
     ("synod.backup.v1.ScheduledBackups/Show", &[], RootReads),

@@ -1,0 +1,32 @@
+//! What a runner does about the points of another copy of its cluster. `synod_backup::repository::Lineage` has the rules.
+
+use crate::records::Records;
+use crate::runner::{Member, replaced, unavailable};
+use synod_backup::BackupError;
+use synod_backup::repository::Store;
+use tracing::warn;
+
+impl Member {
+    /// Ends this runner, so that the next one has a term above that of a foreign point.
+    pub(crate) fn end_for_term_above(&self, term: u32) -> BackupError {
+        let recorded =
+            self.record(|progress| progress.term = progress.term.max(term).saturating_add(1));
+        recorded.err().unwrap_or_else(replaced)
+    }
+
+    /// Claims the folder after a foreign point has hidden one of this runner, unless the other copy was first.
+    pub(crate) fn claim_folder(&self, store: &Store) -> Result<(), BackupError> {
+        // Otherwise the point is that of this cluster's next runner.
+        self.confirm_still_the_runner()?;
+        let cluster = self.backups.meta.identity().cluster_id;
+        let claim = Records::known(&self.backups.meta).map_err(unavailable)?.progress.claim;
+        store.check_claim(cluster, claim)?;
+        let now_ms = self.backups.now_ms();
+        self.record(|progress| {
+            progress.claim = claim + 1;
+            progress.fork_ms = now_ms;
+        })?;
+        warn!("another copy of this cluster has written backups to {}", store.location());
+        store.claim(cluster, claim + 1)
+    }
+}
