@@ -11,7 +11,7 @@ mod upload;
 use clap::Subcommand;
 use create::Create;
 use location::{Location, StoreFlags};
-use restore::Restore;
+use restore::{Rehearse, Restore};
 use serde_json::{Value, json};
 use std::num::NonZero;
 use std::path::PathBuf;
@@ -87,6 +87,11 @@ pub enum Backup {
     /// Create the data directory of a new cluster from a backup, or restore a part into a running cluster
     #[command(after_help = restore::HELP)]
     Restore(Box<Restore>),
+    /// Restore a new scheduled backup into a directory, compare it with the cluster, and delete it again
+    #[command(after_help = restore::REHEARSE_HELP)]
+    Rehearse(Box<Rehearse>),
+    /// Say that a restored cluster is the live one, so that its sagas call their services
+    ConfirmLive,
 }
 
 impl Backup {
@@ -114,6 +119,8 @@ impl Backup {
             }
             Self::Remove { directory, keep } => remove(&BackupDirectory::at(directory), keep),
             Self::Restore(restore) => restore.run(global, services).await,
+            Self::Rehearse(rehearse) => rehearse.run(global, services).await,
+            Self::ConfirmLive => schedule::confirm_live(&Cluster::new(global)?).await,
         }
     }
 }
@@ -149,6 +156,7 @@ fn list(directory: &BackupDirectory) -> Result<Report, Problem> {
                 "key_spaces": saved(manifest),
                 "missing": missing(manifest),
                 "files": files_json(manifest),
+                "one_moment": manifest.is_one_moment,
             }),
         ),
         Err(error) => json!({ "backup": name, "problem": error.to_string() }),

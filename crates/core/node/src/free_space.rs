@@ -89,6 +89,12 @@ impl Disk {
     }
 }
 
+/// The free space at which a node with default limits is low on space, if its largest engine has this size.
+#[must_use]
+pub fn reserves_of_node(space: Space, rewrite_bytes: u64) -> u64 {
+    Disk { space, rewrite_bytes, is_upgraded: false }.low_bytes()
+}
+
 impl StreamLimits {
     /// A lack ends only with a margin, so that clients do not see it come and go with every flush. `message_bytes` is the size of
     /// the node's data groups, if the cluster has any.

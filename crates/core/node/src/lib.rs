@@ -62,15 +62,15 @@ pub use bootstrap::create_cluster_without;
 pub use cluster_version::ClusterVersion;
 pub use config::{JoinTarget, NodeConfig};
 pub use error::{StartError, StartErrorCause};
-pub use free_space::StreamLimits;
+pub use free_space::{StreamLimits, reserves_of_node};
 pub use groups::{CreateGroupError, Replicas};
 pub use handle::NodeHandle;
 pub use join::create_join_token;
 pub use key_spaces::{Introduction, KeySpacePort, KeySpaceRelay};
 pub use node::Node;
 pub use restore::{
-    DetachedState, FirstMember, History, RestoreError, RestoredCluster, RestoredKeySpace,
-    RestoredRecord, RestoredService, RestoredState,
+    DetachedState, FirstMember, History, Inventories, RestoreError, RestoredCluster,
+    RestoredKeySpace, RestoredRecord, RestoredService, RestoredState,
 };
 pub use roster::NodeRecord;
 pub use synod_catalog::{CAPACITY_MAX, PlaceSettings, ZONE_BYTES_MAX};

@@ -12,6 +12,7 @@
 mod accounts;
 mod error;
 mod history;
+mod inventories;
 mod service;
 mod state;
 mod unfinished;
@@ -19,6 +20,7 @@ mod unfinished;
 pub(crate) use accounts::account_commands;
 pub use error::RestoreError;
 pub use history::History;
+pub use inventories::Inventories;
 pub use service::RestoredService;
 pub(crate) use state::import_state;
 pub use state::{DetachedState, RestoredKeySpace, RestoredRecord, RestoredState};
@@ -50,8 +52,8 @@ use synod_transport::ClusterId;
 /// The generation of the restored state.
 const GENERATION: Generation = 1;
 
-/// Files that an empty directory may have: that of a file system, and that of a lock.
-const MEANINGLESS_FILES: [&str; 2] = [LOST_AND_FOUND, "LOCK"];
+/// Files that an empty directory may have: that of a file system, that of a lock, and a restore's own.
+const MEANINGLESS_FILES: [&str; 3] = [LOST_AND_FOUND, "LOCK", unfinished::DOWNLOADS_DIRECTORY];
 
 /// The first member of a new cluster.
 #[derive(Clone, Debug)]
@@ -74,6 +76,11 @@ pub struct FirstMember {
     pub lacks_files: bool,
     /// Further keys of group 0, with their values.
     pub records: Vec<(Bytes, Bytes)>,
+    /// The version whose defaults the original had, if the backup says so. Otherwise the backup may have what only the defaults
+    /// of older releases keep.
+    pub defaults_version: Option<u32>,
+    /// Gets the inventory of each state as it was imported.
+    pub inventories: Option<Inventories>,
 }
 
 /// A directory that is being filled.
@@ -83,6 +90,7 @@ struct Filling {
     meta: KeySpace,
     /// The last entry that the state of each group contains, except for group 0.
     applied: BTreeMap<GroupId, LogIndex>,
+    inventories: Option<Inventories>,
 }
 
 /// A cluster that was created from a backup.
@@ -142,7 +150,13 @@ impl FirstMember {
         let engine = engines.of(GroupId::META).map_err(RestoreError::engine)?;
         let meta = KeySpace::open(Arc::clone(&engine), GroupId::META, GENERATION)
             .map_err(RestoreError::engine)?;
-        let mut filling = Filling { store, engines, meta, applied: BTreeMap::new() };
+        let mut filling = Filling {
+            store,
+            engines,
+            meta,
+            applied: BTreeMap::new(),
+            inventories: self.inventories.clone(),
+        };
         import(&mut filling)?;
         filling.write_accounts(Realm::Cluster, &self.accounts)?;
         for (key, value) in self.records.iter().cloned() {
@@ -195,8 +209,7 @@ impl FirstMember {
             continues: ClusterId::NONE,
             absent: Vec::new(),
             restored_from: Some(self.restored_from),
-            // The backup may have what only the defaults of older releases keep.
-            kind: ClusterKind::Upgraded,
+            kind: self.defaults_version.map_or(ClusterKind::Upgraded, ClusterKind::Continued),
         };
         // What cannot be decoded must not be written.
         BootstrapRecord::decode(record.encode()).map_err(RestoreError::Member)

@@ -2,6 +2,7 @@
 
 mod choose;
 mod cluster;
+mod directory;
 mod files;
 mod files_offline;
 mod files_online;
@@ -10,18 +11,23 @@ mod group;
 mod key_space;
 mod keys;
 mod part;
+mod progress;
+mod rehearse;
 mod secrets;
 mod services;
 mod table;
 mod topic;
 mod znodes;
 
+pub(super) use rehearse::HELP as REHEARSE_HELP;
+pub(super) use rehearse::Rehearse;
+
 use super::{lacks, origin, refused, saved};
 use crate::backup::location::{Location, StoreFlags};
 use crate::backup::master_secret::read_master_secret;
 use crate::etcd_data;
 use clap::{ArgAction, ArgGroup, Args};
-use files::{Only, Verified};
+use files::Only;
 use secrets::Secrets;
 use std::path::{Path, PathBuf};
 use synod_access::KeySpaceSettings;
@@ -37,10 +43,7 @@ use synod_etcd_file::{FileError, Member};
 use synod_etcd_server::accounts_of_etcd;
 use synod_files_server::MasterKeys;
 use synod_mvcc::RevisionPolicy;
-use synod_node::bootstrap::RestoredFrom;
-use synod_node::{
-    ClusterId, FirstMember, RestoreError, RestoredCluster, RestoredKeySpace, RestoredState,
-};
+use synod_node::{FirstMember, RestoreError, RestoredCluster, RestoredKeySpace, RestoredState};
 use synod_server::read_master_keys;
 use synod_setup_commands::MachineFlags;
 use synod_transfer_commands::brokers::BrokerFlags;
@@ -269,72 +272,28 @@ impl Restore {
         &self,
         (backup, secrets): (Backup, &Secrets),
         mut member: FirstMember,
-        policy: RevisionPolicy,
         services: &[&'static Service],
     ) -> Result<Restored, Problem> {
-        let manifest = backup.manifest();
-        member.accounts = accounts(&backup, manifest.first())?;
-        member.records = secrets.records();
-        self.add_master_secret(&mut member.accounts, secrets)?;
-        member.restored_from = RestoredFrom {
-            backup: backup.fingerprint(),
-            cluster: ClusterId(manifest.origin().id_for_clients()),
-        };
-        if let (None, Some(protocol)) = (self.consensus, &manifest.cluster.consensus) {
-            let unknown = |_| {
-                Problem::Refused(format!(
-                    "the backup names the protocol {protocol}: choose one with --consensus"
-                ))
-            };
-            member.consensus = protocol.parse().map_err(unknown)?;
-        }
-        let (key_spaces, saved) = (self.key_spaces(&backup)?, self.services(&backup, services)?);
-        member.awaits_files = self.restores_files(&backup)?;
-        member.lacks_files = self.keys_first && manifest.mentions_files();
-        let unfinished = member.awaits_files.then(|| member.unfinished()).transpose();
-        let unfinished = unfinished.map_err(not_restored)?.flatten();
-        let check = || {
-            let keys = self.master_keys(&backup, &member)?;
-            Ok::<_, Problem>((
-                Verified::check(
-                    &backup,
-                    None,
-                    [self.skip_damaged_files, self.skip_encrypted_files],
-                )?,
-                keys,
-            ))
-        };
-        let files = member.awaits_files.then(check).transpose()?;
-        let cluster = match unfinished {
-            Some(cluster) => {
-                eprintln!(
-                    "continuing with the files; the keys stay as the first run has written them"
-                );
-                cluster
-            }
-            None => {
-                let keys = state(&backup, manifest.first());
-                let cluster = member
-                    .restore_with_services(keys, key_spaces, saved, policy)
-                    .map_err(not_restored)?;
-                warn_of_lost_keys(&member.accounts);
-                cluster
-            }
-        };
-        let exit_code = files.as_ref().and_then(|(verified, _)| verified.exit_code());
-        let exit_code = exit_code.or(self.misses_groups(&backup).then_some(4));
-        if let Some(files) = files {
-            let restored = files_offline::restore(&member, files, services).await?;
-            eprintln!("restored {} objects with {} bytes", restored.objects, restored.bytes);
-        }
+        let reserve_bytes = directory::DOWNLOADS_RESERVE_BYTES;
+        let restored =
+            self.fill_directory((&backup, secrets), &mut member, reserve_bytes, services).await?;
         self.describe(&backup, services);
+        let manifest = backup.manifest();
+        if manifest.origin().is_cluster() && !manifest.is_one_moment {
+            eprintln!(
+                "the backup is not one moment: it may have a write without an earlier one of another service"
+            );
+        }
+        if directory::has_five_copies(manifest) {
+            eprintln!("the new cluster keeps five copies again once it has five members");
+        }
         eprintln!("nothing in the new cluster expires until you run `synod cluster clock accept`");
-        if let Location::Store(_) = self.source {
+        if backup.is_in_store() {
             eprintln!(
                 "it makes no backups until you run `synod backup schedule`; the recovery key stays the same"
             );
         }
-        Ok(Restored { name: backup.name().to_owned(), cluster, exit_code })
+        Ok(restored)
     }
 
     /// Whether the backup lacks a key space or a data group that the operator has not chosen to do without.

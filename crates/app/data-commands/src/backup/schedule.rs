@@ -127,12 +127,55 @@ pub(super) async fn unschedule(cluster: &Cluster) -> Result<Report, Problem> {
     Ok(Report::default())
 }
 
+pub(super) async fn confirm_live(cluster: &Cluster) -> Result<Report, Problem> {
+    let confirm =
+        |channel| async { Client::new(channel).confirm_live(pb::ConfirmLiveRequest {}).await };
+    cluster.call(Kind::Repeatable, confirm).await?;
+    eprintln!("this cluster is the live one: its sagas call their services");
+    Ok(Report::default())
+}
+
 pub(super) async fn run_now(cluster: &Cluster) -> Result<Report, Problem> {
-    let asked = cluster
-        .call(Kind::Repeatable, |channel| async {
-            Client::new(channel).run(pb::RunScheduleRequest {}).await
-        })
-        .await?;
+    Ok(Report { negative: false, ..report(back_up(cluster, false).await?, None) })
+}
+
+/// Has a cluster whose backups go to `location` make one, and take an inventory of the same states.
+pub(super) async fn back_up_with_inventory(
+    cluster: &Cluster,
+    location: &str,
+) -> Result<pb::BackupProgress, Problem> {
+    let store = show(cluster).await?.schedule.and_then(|schedule| schedule.store);
+    if let Some(own) =
+        store.map(|store| store_address(&store).location()).filter(|own| own != location)
+    {
+        return Err(Problem::Refused(format!(
+            "the cluster's backups go to {own}, not to {location}"
+        )));
+    }
+    eprintln!("the cluster makes a backup, and reads all its keys and messages");
+    let progress = back_up(cluster, true).await?.progress.unwrap_or_default();
+    if progress.inventory_point.is_empty() {
+        return Err(Problem::Refused(
+            "a rehearsal needs cluster version 5: upgrade the members, and run `synod cluster upgrade`".to_owned(),
+        ));
+    }
+    Ok(progress)
+}
+
+pub(super) async fn record_rehearsal(
+    cluster: &Cluster,
+    rehearsal: &pb::Rehearsal,
+) -> Result<(), Problem> {
+    let record = |channel| async { Client::new(channel).record_rehearsal(rehearsal.clone()).await };
+    cluster.call(Kind::Repeatable, record).await.map(drop)
+}
+
+/// Asks for a backup, and returns the status once that has ended.
+async fn back_up(cluster: &Cluster, takes_inventory: bool) -> Result<ScheduleStatus, Problem> {
+    let run = |channel| async move {
+        Client::new(channel).run(pb::RunScheduleRequest { takes_inventory }).await
+    };
+    let asked = cluster.call(Kind::Repeatable, run).await?;
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
         let status = show(cluster).await?;
@@ -143,7 +186,7 @@ pub(super) async fn run_now(cluster: &Cluster) -> Result<Report, Problem> {
                     progress.error
                 )));
             }
-            Some(_) => return Ok(Report { negative: false, ..report(status, None) }),
+            Some(_) => return Ok(status),
             None if status.schedule.is_none() => {
                 return Err(Problem::Refused("the backups were unscheduled meanwhile".to_owned()));
             }
@@ -169,6 +212,22 @@ fn duration(milliseconds: u64) -> String {
     let (unit, size) =
         units.into_iter().find(|(_, size)| milliseconds.is_multiple_of(*size)).unwrap_or(("ms", 1));
     format!("{}{unit}", milliseconds / size)
+}
+
+fn describe(rehearsal: &pb::Rehearsal) -> String {
+    let ended = text::time(rehearsal.ended_ms);
+    if !rehearsal.error.is_empty() {
+        return format!("{ended}, failed: {}", rehearsal.error);
+    }
+    let seconds = rehearsal.duration_ms.div_ceil(1000);
+    format!("{ended}, restored about {} MB in {seconds} s", rehearsal.bytes.div_ceil(1_000_000))
+}
+
+fn rehearsal_json(rehearsal: &pb::Rehearsal) -> serde_json::Value {
+    json!({
+        "time": text::time(rehearsal.ended_ms), "backup": rehearsal.point, "duration_ms": rehearsal.duration_ms,
+        "bytes": rehearsal.bytes, "error": Some(&rehearsal.error).filter(|error| !error.is_empty()),
+    })
 }
 
 /// It is negative unless a recent backup exists and nothing fails.
@@ -202,6 +261,16 @@ fn report(status: ScheduleStatus, drawn: Option<&RecoveryKey>) -> Report {
     let [every, keep_all, keep] =
         [schedule.every_ms, schedule.keep_all_ms, schedule.keep_ms].map(duration);
     let maintained = (progress.maintained_ms > 0).then(|| text::time(progress.maintained_ms));
+    let oldest = point.filter(|_| progress.oldest_ms > 0).map(|_| text::time(progress.oldest_ms));
+    let is_one_moment = point.map(|_| progress.not_one_moment_since_ms == 0);
+    let none_yet = match progress.is_provisional {
+        true => {
+            "none is complete yet: the files are being copied. Everything else can be restored with --keys-first"
+        }
+        false => "none yet; `synod backup run` waits for one",
+    };
+    let mark = if is_one_moment == Some(false) { ", not one moment" } else { "" };
+    let rehearsal = progress.rehearsal.as_ref();
     let lines = [
         ("location", Some(format!("{location} at {}", store.endpoint))),
         (
@@ -213,9 +282,19 @@ fn report(status: ScheduleStatus, drawn: Option<&RecoveryKey>) -> Report {
         ("member", runner.cloned()),
         (
             "newest backup",
-            Some(point.map_or("none yet; `synod backup run` waits for one".to_owned(), |it| {
-                format!("{it}, {} s old", age_ms / 1000)
-            })),
+            Some(
+                point.map_or(none_yet.to_owned(), |it| {
+                    format!("{it}, {} s old{mark}", age_ms / 1000)
+                }),
+            ),
+        ),
+        (
+            "restorable",
+            oldest.as_ref().map(|oldest| format!("{oldest} to {}", text::time(progress.point_ms))),
+        ),
+        (
+            "last rehearsal",
+            Some(rehearsal.map_or("none; `synod backup rehearse` makes one".to_owned(), describe)),
         ),
         (
             "cost",
@@ -244,10 +323,12 @@ fn report(status: ScheduleStatus, drawn: Option<&RecoveryKey>) -> Report {
             "read_bytes": read_bytes, "written_bytes": written_bytes, "failures": failures, "error": error,
             "pruned": maintained, "backups": points, "stored_bytes": stored_bytes,
             "damaged_objects": damaged_objects, "pruning_error": maintenance_error,
+            "one_moment": is_one_moment, "oldest": oldest, "rehearsal": rehearsal.map(rehearsal_json),
         }),
         negative: point.is_none()
             || age_ms > schedule.warn_after_ms
             || error.or(maintenance_error).is_some()
+            || rehearsal.is_some_and(|rehearsal| !rehearsal.error.is_empty())
             || damaged_objects > 0,
         exit_code: None,
     }

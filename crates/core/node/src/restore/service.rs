@@ -56,7 +56,7 @@ impl Filling {
         apply(&mut self.meta, &command.map_err(RestoreError::engine)?.ok_or_else(taken)?)
     }
 
-    fn open(&self, group: GroupId) -> Result<KeySpace, RestoreError> {
+    pub(super) fn open(&self, group: GroupId) -> Result<KeySpace, RestoreError> {
         let engine = self.engines.of(group).map_err(RestoreError::engine)?;
         KeySpace::open(engine, group, GENERATION).map_err(RestoreError::engine)
     }

@@ -91,6 +91,12 @@ impl Filling {
     ) -> Result<(), RestoreError> {
         let engine = self.engines.of(group).map_err(RestoreError::engine)?;
         self.applied.insert(group, import_state(&engine, group, records, applied, policy)?);
+        if let Some(inventories) = &self.inventories {
+            inventories.add(
+                group.0,
+                self.open(group)?.reader().inventory().map_err(RestoreError::engine)?,
+            );
+        }
         Ok(())
     }
 

@@ -1,16 +1,17 @@
-//! A restored data directory that still waits for its files.
+//! A data directory whose restore has not ended.
 //!
 //! Files are written by a node, so the restore runs one without any port. Until it is done, a marker keeps other nodes from
-//! starting in the directory, and so from serving keys that mention files which are not back.
+//! starting in the directory, and so from serving keys that mention files which are not back. The folder with the
+//! downloads from a store has the same effect. It exists from before the first file of the directory until after the last.
 
 use super::{FirstMember, RestoreError, RestoredCluster, check_empty};
 use crate::error::StartErrorCause;
-use crate::identity::{Identity, IdentityFile};
+use crate::identity::{IDENTITY_FILE, Identity, IdentityFile};
 use crate::start::start_node;
 use crate::{Node, NodeConfig, StartError};
 use std::fs::{self, File};
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use synod_catalog::Service;
 use synod_storage::{DirectoryLock, RealDisk};
@@ -18,14 +19,31 @@ use synod_storage::{DirectoryLock, RealDisk};
 /// The marker, an empty file.
 pub(super) const MARKER_FILE: &str = "RESTORING";
 
-/// Refuses a directory with the marker.
+/// The folder with the downloads.
+pub(super) const DOWNLOADS_DIRECTORY: &str = "RESTORING.downloads";
+
+/// An empty file in that folder: the backup is damaged, so another one may replace what was restored.
+const DAMAGED_FILE: &str = "damaged";
+
+fn is_restoring(directory: &Path) -> bool {
+    directory.join(MARKER_FILE).exists() || directory.join(DOWNLOADS_DIRECTORY).exists()
+}
+
+/// Refuses a directory with the marker, or with downloads.
 pub(crate) fn check_not_restoring(directory: &Path) -> Result<(), StartErrorCause> {
-    if !directory.join(MARKER_FILE).exists() {
+    if !is_restoring(directory) {
         return Ok(());
     }
     let text = "its restore has not written all files yet: repeat the same `synod backup restore`, which \
                 continues. To serve keys first, delete the directory, and restore with --keys-first";
     Err(StartErrorCause::Directory(io::Error::other(text)))
+}
+
+fn ignore_absence(removed: io::Result<()>) -> io::Result<()> {
+    match removed {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        removed => removed,
+    }
 }
 
 pub(super) fn create_marker(directory: &Path) -> io::Result<()> {
@@ -34,13 +52,14 @@ pub(super) fn create_marker(directory: &Path) -> io::Result<()> {
 }
 
 impl FirstMember {
-    /// The cluster that an interrupted restore of this member has left; `None` if the directory is empty.
+    /// The cluster that an interrupted restore of this member has left; `None` if the directory is empty, or has only what a
+    /// restore cannot continue. That is deleted.
     ///
     /// # Errors
     /// The directory has anything else.
     pub fn unfinished(&self) -> Result<Option<RestoredCluster>, RestoreError> {
         let root = &self.data_directory;
-        if root.join(MARKER_FILE).exists()
+        if is_restoring(root)
             && let Some(identity) = self.identity()?
             && let Some(record) = identity.bootstrap
             && record.restored_from == Some(self.restored_from)
@@ -49,7 +68,63 @@ impl FirstMember {
         {
             return Ok(Some(RestoredCluster { cluster: record.cluster, store: identity.store }));
         }
+        let downloads = root.join(DOWNLOADS_DIRECTORY);
+        let has_no_cluster = downloads.exists() && !root.join(IDENTITY_FILE).exists();
+        if has_no_cluster || downloads.join(DAMAGED_FILE).exists() {
+            self.keep_only_downloads()?;
+        }
         check_empty(root).map(|()| None)
+    }
+
+    fn keep_only_downloads(&self) -> Result<(), RestoreError> {
+        let root = &self.data_directory;
+        let _lock = DirectoryLock::acquire(root).map_err(RestoreError::Lock)?;
+        let delete = || {
+            for file in fs::read_dir(root)? {
+                let file = file?;
+                if super::MEANINGLESS_FILES.iter().any(|kept| file.file_name() == *kept) {
+                    continue;
+                }
+                if file.file_type()?.is_dir() {
+                    fs::remove_dir_all(file.path())?;
+                } else {
+                    fs::remove_file(file.path())?;
+                }
+            }
+            ignore_absence(fs::remove_file(root.join(DOWNLOADS_DIRECTORY).join(DAMAGED_FILE)))
+        };
+        delete().map_err(RestoreError::Directory)
+    }
+
+    /// Returns the folder for downloads. Call it after [`FirstMember::unfinished`].
+    ///
+    /// # Errors
+    /// It cannot be created.
+    pub fn begin_downloads(&self) -> Result<PathBuf, RestoreError> {
+        let root = &self.data_directory;
+        RealDisk::open(root).map_err(RestoreError::Directory)?;
+        let downloads = root.join(DOWNLOADS_DIRECTORY);
+        fs::create_dir_all(&downloads)
+            .and_then(|()| File::open(root)?.sync_all())
+            .map_err(RestoreError::Directory)?;
+        Ok(downloads)
+    }
+
+    /// Lets the restore of another backup replace this one, which has met damage.
+    pub fn note_damaged_backup(&self) {
+        // Without it, the operator has to delete the directory.
+        let _ = File::create(self.data_directory.join(DOWNLOADS_DIRECTORY).join(DAMAGED_FILE));
+    }
+
+    /// Deletes the folder for downloads, if there is one.
+    ///
+    /// # Errors
+    /// That has failed.
+    pub fn end_downloads(&self) -> Result<(), RestoreError> {
+        let root = &self.data_directory;
+        let removed = fs::remove_dir_all(root.join(DOWNLOADS_DIRECTORY));
+        ignore_absence(removed.and_then(|()| File::open(root)?.sync_all()))
+            .map_err(RestoreError::Directory)
     }
 
     /// Starts the member of a directory that waits for its files. Nothing can connect to it.
@@ -74,6 +149,7 @@ impl FirstMember {
     pub fn finish_files(&self) -> Result<(), RestoreError> {
         let root = &self.data_directory;
         let _lock = DirectoryLock::acquire(root).map_err(RestoreError::Lock)?;
+        self.end_downloads()?;
         let identity = self.identity()?.ok_or_else(|| RestoreError::NotEmpty(root.clone()))?;
         let disk = RealDisk::open(root).map_err(RestoreError::Directory)?;
         // The first start with peers still has to rule out other restores.

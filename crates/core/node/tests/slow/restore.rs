@@ -56,6 +56,8 @@ pub(crate) fn first_member(env: &TestEnv, name: &str) -> FirstMember {
         awaits_files: false,
         lacks_files: false,
         records: Vec::new(),
+        defaults_version: None,
+        inventories: None,
         name: name.to_owned(),
         data_directory: env.data(name),
         consensus: env.consensus,

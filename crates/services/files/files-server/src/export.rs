@@ -81,6 +81,12 @@ impl Export {
         Self { state, listed: Bytes::new(), ..self }
     }
 
+    /// The state that it exports.
+    #[must_use]
+    pub fn state(&self) -> &State {
+        &self.state
+    }
+
     /// The revision of the state.
     #[must_use]
     pub fn revision(&self) -> u64 {

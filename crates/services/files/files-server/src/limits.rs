@@ -28,6 +28,12 @@ pub const RESERVE_BYTES_MIN: u64 = 4 << 30;
 /// The share of a large disk that a store leaves free by default, as a divisor: 5%.
 pub const RESERVE_DIVISOR: u64 = 20;
 
+/// The free space of a disk below which it takes no contents of files, unless the operator sets another.
+#[must_use]
+pub fn default_reserve_bytes(space: synod_storage::Space) -> u64 {
+    RESERVE_BYTES_MIN.max(space.total_bytes / RESERVE_DIVISOR)
+}
+
 /// The size of the pieces of a file whose length is not known, in bytes. Each has its own row, so a large file is spread.
 pub const STREAM_PIECE_BYTES: u64 = 1 << 30;
 

@@ -8,7 +8,7 @@
 mod thread;
 
 use crate::error::STOPPING;
-use crate::limits::{READING_THREADS_MAX, RESERVE_BYTES_MIN, RESERVE_DIVISOR, WAIT_TIMEOUT};
+use crate::limits::{READING_THREADS_MAX, WAIT_TIMEOUT, default_reserve_bytes};
 use crate::memory::Budget;
 use crate::shared::blocking;
 use crate::status::Condition;
@@ -244,8 +244,8 @@ impl Common {
             (None, Some(parent)) => Space::of(parent)?,
             (None, None) => return Err(io::ErrorKind::NotFound.into()),
         };
-        let default = RESERVE_BYTES_MIN.max(space.total_bytes / RESERVE_DIVISOR);
-        let default = default.max(self.shared_reserve_bytes.load(Ordering::Relaxed));
+        let default =
+            default_reserve_bytes(space).max(self.shared_reserve_bytes.load(Ordering::Relaxed));
         Ok((space, self.reserve_bytes.unwrap_or(default)))
     }
 

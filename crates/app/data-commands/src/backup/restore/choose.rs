@@ -49,6 +49,7 @@ impl Restore {
             return Err(Problem::Refused(format!("{error}, or a cluster with --from-cluster ID")));
         }
         let backup = chosen.map_err(refused)?;
+        backup.be_patient();
         for (part, time) in backup.stale_parts() {
             eprintln!(
                 "WARNING: {} has the {part} as of {time}, when it could last be read, so it can have half a commit. `--at {time}` chooses the backup of that time",

@@ -8,7 +8,7 @@ use serde_json::json;
 use std::path::PathBuf;
 use synod_auth::Accounts;
 use synod_backup::{Backup, BackupDirectory};
-use synod_catalog::Service;
+use synod_catalog::{Inherited, Service};
 use synod_cli::Global;
 use synod_cli::output::Report;
 use synod_cli::problem::Problem;
@@ -54,9 +54,8 @@ impl Restore {
                 &secrets,
                 member.data_directory.with_added_extension("files-key"),
             )?;
-            let restored = self
-                .restore_backup((backup, &secrets), member.clone(), self.policy(), services)
-                .await?;
+            let restored =
+                self.restore_backup((backup, &secrets), member.clone(), services).await?;
             keys.keep();
             return Ok(self.report(restored, &member, &urls));
         }
@@ -64,14 +63,22 @@ impl Restore {
         let setup = saved.map_or_else(|| SavedSetup::generate(&machine), Ok)?;
         (member.name, member.data_directory, member.peer_url) =
             (machine.name().into(), machine.data_directory().into(), machine.peer_url());
+        let holds_calls_back = setup.passes_on_outside_addresses(&self.machine);
+        if holds_calls_back {
+            member.records.push((Inherited::OutsideAddresses.key(), bytes::Bytes::new()));
+        }
         let keys = self.provide_files_keys(&secrets, machine.files_key_file()?)?;
         self.files_key_file.iter().try_for_each(|file| machine.use_files_keys(file))?;
-        let restored =
-            self.restore_backup((backup, &secrets), member, self.policy(), services).await?;
+        let restored = self.restore_backup((backup, &secrets), member, services).await?;
         keys.keep();
         let mut summary = finish(&machine, setup, global).await?;
         if self.new_cas {
             summary.advise("The CAs are new, so clients need the new CA file.");
+        }
+        if holds_calls_back {
+            summary.advise(
+                "Sagas call no service until you run `synod backup schedule` or `synod backup confirm-live`.",
+            );
         }
         summary.add("backup", restored.name);
         summary.add("cluster", restored.cluster.cluster);
@@ -85,7 +92,7 @@ impl Restore {
     }
 
     /// The member that the flags describe, with all its peer URLs.
-    fn first_member(&self) -> Result<(FirstMember, Vec<String>), Problem> {
+    pub(super) fn first_member(&self) -> Result<(FirstMember, Vec<String>), Problem> {
         let (name, flag) =
             (self.name.as_deref().unwrap_or(NAME_DEFAULT), "initial-advertise-peer-urls");
         check_name("name", name).map_err(Problem::Usage)?;
@@ -110,6 +117,8 @@ impl Restore {
             awaits_files: false,
             lacks_files: false,
             records: Vec::new(),
+            defaults_version: None,
+            inventories: None,
         };
         Ok((member, urls))
     }

@@ -36,7 +36,7 @@ impl Only {
     }
 }
 
-/// Files of a backup whose every byte was checked.
+/// Files of a backup that a restore may write. It gets no byte that was not checked.
 #[derive(Clone)]
 pub(super) struct Verified {
     backup: Backup,
@@ -56,28 +56,37 @@ fn is_selected(only: Option<&Only>, key: &[u8]) -> bool {
     only.is_none_or(|only| Saved::is_within(key, &only.bucket, &only.prefix))
 }
 
+pub(super) fn describe_damage(error: &BackupError) -> String {
+    format!(
+        "{error}. `synod backup verify` lists all damage. Take the file from a copy of the backups, choose \
+         another --backup, or restore the other files with --skip-damaged-files"
+    )
+}
+
 fn master_key_of(record: &FileRecord) -> Option<u64> {
     Saved::decode(&record.key, record.metadata.clone()).ok()?.master_key_id()
 }
 
 impl Verified {
-    /// Reads all files, or only some. Refuses damage, unless what it affects is to be left out.
+    /// Reads all files, or only some. Refuses damage, unless what it affects is to be left out. All files in a store are too
+    /// many to download twice, so their damage shows while they are restored.
     pub(super) fn check(
         backup: &Backup,
         only: Option<Only>,
         [skips_damaged, skips_encrypted]: [bool; 2],
     ) -> Result<Self, Problem> {
         let is_wanted = |key: &[u8]| is_selected(only.as_ref(), key);
-        let damage = Verifier::default().verify_files(backup, is_wanted);
+        let damage = if backup.is_in_store() && only.is_none() && !skips_damaged {
+            FilesDamage::default()
+        } else {
+            Verifier::default().verify_files(backup, is_wanted)
+        };
         if let Some(error) = damage.errors.iter().find(|it| matches!(it, BackupError::Store { .. }))
         {
             return Err(Problem::Refused(error.to_string()));
         }
         if let (Some(first), false) = (damage.errors.first(), skips_damaged) {
-            return Err(Problem::Refused(format!(
-                "{first}. `synod backup verify` lists all damage. Take the file from a copy of the \
-                 backups, choose another --backup, or restore the other files with --skip-damaged-files"
-            )));
+            return Err(Problem::Refused(describe_damage(first)));
         }
         damage.errors.iter().for_each(|error| eprintln!("WARNING: {error}"));
         let is_selected = |record: FileRecord| is_wanted(&record.key);
@@ -219,7 +228,10 @@ impl Verified {
     /// Stops early if the restore takes no more, which then says why.
     fn send(self, position: &Bytes, items: &Sender<RestoreItem>) -> Result<(), BackupError> {
         let known: Vec<String> = self.damage.errors.iter().map(ToString::to_string).collect();
-        let mut bytes = self.backup.file_bytes();
+        let mut bytes = self.backup.bytes_of_files(|record| {
+            let is_due = record.key > *position && is_selected(self.only.as_ref(), &record.key);
+            is_due && self.why_left_out(record).is_none()
+        });
         for record in self.backup.file_records() {
             let record = match record {
                 Err(error) if known.contains(&error.to_string()) => continue,

@@ -1,9 +1,11 @@
 //! Writes the files of a backup to the data directory of a new cluster, through a node without ports.
 
-use super::files::Verified;
+use super::files::{Verified, describe_damage};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use synod_access::{Access, AccessControl, Audit, Context, LoginOptions};
+use synod_backup::BackupError;
+use synod_backup_server::inventory_of_files;
 use synod_catalog::Service;
 use synod_cli::problem::Problem;
 use synod_consensus::GroupId;
@@ -31,7 +33,7 @@ pub(super) async fn restore(
         member.start_for_files(services).await.map_err(|error| incomplete(&error.to_string()))?;
     let restored = with_store(member, &node.handle(), verified, master_keys).await;
     node.stop().await;
-    let restored = restored.map_err(|cause| incomplete(&cause))?;
+    let restored = restored?;
     member.finish_files().map_err(|error| incomplete(&error.to_string()))?;
     Ok(restored)
 }
@@ -49,7 +51,7 @@ async fn with_store(
     node: &NodeHandle,
     verified: Verified,
     master_keys: MasterKeys,
-) -> Result<Restored, String> {
+) -> Result<Restored, Problem> {
     let control =
         AccessControl::new(Arc::new(node.clone()), LoginOptions::default(), Audit::default());
     let access = control.as_node(Context::new(GroupId::DEFAULT));
@@ -58,12 +60,14 @@ async fn with_store(
         master_keys,
         ..FilesOptions::new(member.data_directory.join(DIRECTORY))
     };
-    let service = FilesService::start(control, Arc::new(node.clone()), options).await?;
+    let service = FilesService::start(control, Arc::new(node.clone()), options)
+        .await
+        .map_err(|cause| incomplete(&cause))?;
     let files = service.files();
     let restored = tokio::select! {
-        restored = write(&files, &access, member.restored_from.backup, verified) => restored,
-        reason = node.stopped() => Err(reason.to_string()),
-        reason = service.failed() => Err(reason),
+        restored = write(&files, &access, member, verified) => restored,
+        reason = node.stopped() => Err(incomplete(&reason.to_string())),
+        reason = service.failed() => Err(incomplete(&reason)),
     };
     service.stop().await;
     restored
@@ -72,26 +76,39 @@ async fn with_store(
 async fn write(
     files: &Files,
     access: &Access,
-    backup: u64,
+    member: &FirstMember,
     verified: Verified,
-) -> Result<Restored, String> {
+) -> Result<Restored, Problem> {
+    let failed = |error: synod_files_server::Error| incomplete(&error.to_string());
+    let backup = member.restored_from.backup;
     let deadline = Instant::now() + READY_TIMEOUT;
     let restore = loop {
         match files.begin_restore(access, RestoreKind::Whole(backup), &verified.master_keys).await {
             Err(synod_files_server::Error::Unavailable(_)) if Instant::now() < deadline => {
                 tokio::time::sleep(READY_INTERVAL).await
             }
-            begun => break begun.map_err(|error| error.to_string())?,
+            begun => break begun.map_err(failed)?,
         }
     };
     let (items, reading) = verified.read_after(restore.position());
     let restored = restore.run(items).await;
-    match (reading.error().await, restored) {
-        (Some(error), _) => Err(error.to_string()),
-        (None, Err(synod_files_server::Error::Full)) => Err("the disk is full".to_owned()),
-        (None, Err(error)) => Err(error.to_string()),
-        (None, Ok(restored)) => {
-            files.end_restore(access).await.map(|_| restored).map_err(|error| error.to_string())
+    let restored = match (reading.error().await, restored) {
+        (Some(error @ BackupError::Damaged { .. }), _) => {
+            member.note_damaged_backup();
+            let advice = describe_damage(&error);
+            return Err(Problem::Refused(format!(
+                "{advice}. Until then, no node starts in the data directory"
+            )));
         }
+        (Some(error), _) => return Err(incomplete(&error.to_string())),
+        (None, Err(synod_files_server::Error::Full)) => return Err(incomplete("the disk is full")),
+        (None, restored) => restored.map_err(failed)?,
+    };
+    files.end_restore(access).await.map_err(failed)?;
+    if let Some(inventories) = &member.inventories
+        && let Some(export) = files.export(access).await.map_err(failed)?
+    {
+        inventories.add(0, inventory_of_files(export.state()).map_err(failed)?);
     }
+    Ok(restored)
 }

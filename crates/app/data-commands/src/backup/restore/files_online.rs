@@ -1,8 +1,9 @@
 //! `synod backup restore --files`.
 
 use super::Restore;
-use super::files::{Only, Verified};
+use super::files::{Only, Verified, describe_damage};
 use super::files_survey::{Finding, survey};
+use super::progress::ProgressLines;
 use crate::backup::create::cluster_id;
 use crate::backup::upload::until_silent;
 use serde_json::json;
@@ -13,7 +14,7 @@ use synod_api::synod::backup::v1::survey_files_request::Scope;
 use synod_api::synod::backup::v1::{
     FileRecord, RestoreFilesRequest, RestoreFilesResponse, RestoreFilesStart,
 };
-use synod_backup::{Backup, BackupDirectory};
+use synod_backup::{Backup, BackupDirectory, BackupError};
 use synod_cli::Global;
 use synod_cli::connection::Cluster;
 use synod_cli::output::Report;
@@ -53,8 +54,11 @@ impl Restore {
             let scope = if makes_copies { Scope::Copies } else { Scope::Part };
             makes_copies &= survey(&cluster, &verified, scope).await? != Finding::OldMember;
         }
+        let size = backup.restore_size().map_err(crate::backup::refused)?.unwrap_or_default();
+        let progress = ProgressLines::start(&backup, size.files_bytes);
         let RestoreFilesResponse { objects, bytes, skipped, .. } =
             send(&cluster, id, verified.clone(), makes_copies).await?;
+        drop(progress);
         if self.only.is_none() {
             let finding = survey(&cluster, &verified, Scope::Whole).await;
             if finding.map_err(|problem| incomplete(problem.reason()))? == Finding::Differences {
@@ -173,6 +177,10 @@ async fn send(
     };
     passing.abort();
     match reading.error().await {
+        Some(error @ BackupError::Damaged { .. }) => Err(Problem::Incomplete(format!(
+            "the files are not all restored: {}",
+            describe_damage(&error)
+        ))),
         Some(error) => Err(incomplete(&error.to_string())),
         None => restored.map_err(|status| incomplete(status.message())),
     }

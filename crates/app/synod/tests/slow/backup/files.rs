@@ -284,6 +284,8 @@ async fn no_node_starts_before_an_interrupted_restore_of_the_first_backup_with_f
         awaits_files: true,
         lacks_files: false,
         records: Vec::new(),
+        defaults_version: None,
+        inventories: None,
     };
     let applied = LogIndex(part.source.applied);
     let keys = RestoredState { records: backup.records(part), applied };

@@ -1,0 +1,131 @@
+//! Fills the data directory of a new cluster from a backup, or continues an interrupted restore.
+
+use super::files::Verified;
+use super::progress::ProgressLines;
+use super::secrets::Secrets;
+use super::{Restore, Restored, accounts, files_offline, not_restored, state, warn_of_lost_keys};
+use bytes::Bytes;
+use synod_backup::{Backup, BackupError, Manifest};
+use synod_catalog::{Copies, Inherited, Service};
+use synod_cli::problem::Problem;
+use synod_node::bootstrap::RestoredFrom;
+use synod_node::{ClusterId, FirstMember, RestoreError};
+
+/// The free space that downloads leave for the restored data, in bytes, unless the caller wants more.
+pub(super) const DOWNLOADS_RESERVE_BYTES: u64 = 256 << 20;
+
+impl Restore {
+    /// Downloads leave `reserve_bytes` of the disk free.
+    pub(super) async fn fill_directory(
+        &self,
+        (backup, secrets): (&Backup, &Secrets),
+        member: &mut FirstMember,
+        reserve_bytes: u64,
+        services: &[&'static Service],
+    ) -> Result<Restored, Problem> {
+        self.describe_member(backup, secrets, member)?;
+        let key_spaces = self.key_spaces(backup)?;
+        let saved_services = self.services(backup, services)?;
+        let unfinished = member.unfinished().map_err(not_restored)?;
+        let skips = [self.skip_damaged_files, self.skip_encrypted_files];
+        let files = match member.awaits_files {
+            true => {
+                Some((self.master_keys(backup, member)?, Verified::check(backup, None, skips)?))
+            }
+            false => None,
+        };
+
+        if backup.is_in_store() {
+            backup.cache_in(&member.begin_downloads().map_err(not_restored)?, reserve_bytes);
+        }
+        let size = backup.restore_size().map_err(|error| interrupted(&error))?.unwrap_or_default();
+        let groups_bytes = if unfinished.is_some() { 0 } else { size.groups_bytes };
+        let files_bytes = if files.is_some() { size.files_bytes } else { 0 };
+        let _progress = ProgressLines::start(backup, groups_bytes + files_bytes);
+
+        let cluster = match unfinished {
+            Some(cluster) => {
+                eprintln!(
+                    "continuing with the files; the keys stay as the first run has written them"
+                );
+                cluster
+            }
+            None => {
+                let keys = state(backup, backup.manifest().first());
+                let cluster = member
+                    .restore_with_services(keys, key_spaces, saved_services, self.policy())
+                    .map_err(|error| groups_not_restored(member, error))?;
+                warn_of_lost_keys(&member.accounts);
+                cluster
+            }
+        };
+        let exit_code = files.as_ref().and_then(|(_, verified)| verified.exit_code());
+        let exit_code = exit_code.or(self.misses_groups(backup).then_some(4));
+        if let Some((master_keys, verified)) = files {
+            let restored =
+                files_offline::restore(member, (verified, master_keys), services).await?;
+            eprintln!("restored {} objects with {} bytes", restored.objects, restored.bytes);
+        }
+        member.end_downloads().map_err(not_restored)?;
+        Ok(Restored { name: backup.name().to_owned(), cluster, exit_code })
+    }
+
+    /// Gives the first member what it takes over from a backup.
+    fn describe_member(
+        &self,
+        backup: &Backup,
+        secrets: &Secrets,
+        member: &mut FirstMember,
+    ) -> Result<(), Problem> {
+        let manifest = backup.manifest();
+        member.accounts = accounts(backup, manifest.first())?;
+        member.records.extend(secrets.records());
+        self.add_master_secret(&mut member.accounts, secrets)?;
+        member.restored_from = RestoredFrom {
+            backup: backup.fingerprint(),
+            cluster: ClusterId(manifest.origin().id_for_clients()),
+        };
+        if let (None, Some(protocol)) = (self.consensus, &manifest.cluster.consensus) {
+            let unknown = |_| {
+                Problem::Refused(format!(
+                    "the backup names the protocol {protocol}: choose one with --consensus"
+                ))
+            };
+            member.consensus = protocol.parse().map_err(unknown)?;
+        }
+        let defaults_version = manifest.cluster.settings.map(|settings| settings.defaults_version);
+        member.defaults_version = defaults_version.filter(|version| *version > 0);
+        if has_five_copies(manifest) {
+            member.records.push((Inherited::FiveCopies.key(), Bytes::new()));
+        }
+        member.awaits_files = self.restores_files(backup)?;
+        member.lacks_files = self.keys_first && manifest.mentions_files();
+        Ok(())
+    }
+}
+
+pub(super) fn has_five_copies(manifest: &Manifest) -> bool {
+    let copies = manifest.cluster.settings.map(|settings| u64::from(settings.copies));
+    copies.and_then(Copies::of_count) == Some(Copies::Five)
+}
+
+fn interrupted(error: &BackupError) -> Problem {
+    Problem::Incomplete(format!(
+        "{error}. No node starts in the data directory until the same command has continued and ended"
+    ))
+}
+
+/// Keeps the downloads only if the store has failed.
+fn groups_not_restored(member: &FirstMember, error: RestoreError) -> Problem {
+    if let RestoreError::Source(cause) = &error
+        && let Some(cause @ BackupError::Store { .. }) = cause.downcast_ref()
+    {
+        return interrupted(cause);
+    }
+    // The downloads of another process that has the lock must stay.
+    if !matches!(error, RestoreError::Lock(_)) {
+        // If they stay, they keep nodes from starting.
+        let _ = member.end_downloads();
+    }
+    not_restored(error)
+}
