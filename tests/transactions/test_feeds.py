@@ -13,10 +13,11 @@ from tests.cluster.lifecycle_clocks import await_finding
 from tests.files.buckets import Bucket
 from tests.hadoop.webhdfs import WebHdfs
 from tests.harness.checks import eventually, expect, in_parallel, wait_for
-from tests.harness.cluster import CLIENT_PORT, ROOT_USER, WEBHDFS_PORT, ZOOKEEPER_PORT, Cluster
+from tests.harness.cluster import BUCKET, CLIENT_PORT, ROOT_USER, WEBHDFS_PORT, ZOOKEEPER_PORT, Cluster
 from tests.harness.run import Run
 from tests.sagas.api import send
 from tests.streams.installs import library
+from tests.streams.test_topics import admin, only_result
 from tests.transactions.nodes import PORTS, create_key_spaces, replica_hosts
 from tests.transactions.topics import ALL_PORTS, add_user, await_count, await_messages, client, expect_refusal, messages
 from tests.zookeeper.installs import kazoo
@@ -255,6 +256,25 @@ def test_a_full_disk_can_be_compacted(run: Run) -> None:
         eventually(lambda: expect(compact(cluster, revision)[0] == 200, "the feed holds the history"), 60)
         (disk / "filler").unlink()
         await_stop(cluster, "keys", "changes that it had not read")
+
+
+def test_only_a_feed_with_all_tombstones_becomes_compacted(run: Run) -> None:
+    with run.cluster(size=1, ports=("s3", "kafka")) as cluster:
+        calls = library("confluent_kafka.admin")
+        connected = admin(cluster.brokers())
+
+        def set_policy(topic: str, policy: str) -> None:
+            entry = calls.ConfigEntry("cleanup.policy", policy, incremental_operation=calls.AlterConfigOpType.SET)
+            resource = calls.ConfigResource("topic", topic, incremental_configs=[entry])
+            only_result(connected.incremental_alter_configs([resource]))
+
+        cluster.run("topic", "create", "keys", "--follow=k/")
+        set_policy("keys", "compact")
+        cluster.run("topic", "create", "objects", f"--follow=s3://{BUCKET}/", "--config=cleanup.policy=compact")
+        set_policy("objects", "compact,delete")
+        set_policy("objects", "delete")
+        with pytest.raises(library("confluent_kafka").KafkaException, match="no tombstones"):
+            set_policy("objects", "compact")
 
 
 def test_a_key_space_on_other_members(run: Run) -> None:

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use synod_files_rules::{Name, ObjectEvent, check_bucket_name};
-use synod_kafka_rules::feed::TABLE_SCHEME;
+use synod_kafka_rules::feed::{OBJECTS_SCHEME, TABLE_SCHEME};
 use synod_mvcc::{KeyRange, RangeEnd, TREE_PREFIX, znode_path};
 use synod_table_rules::check_name;
 
@@ -41,7 +41,7 @@ impl Source {
                 .map(|()| Self::Table(name.to_owned()))
                 .map_err(|why| why.0);
         }
-        if let Some(path) = text.strip_prefix("s3://").filter(|_| key_space.is_empty()) {
+        if let Some(path) = text.strip_prefix(OBJECTS_SCHEME).filter(|_| key_space.is_empty()) {
             let (bucket, prefix) = path.split_once('/').unwrap_or((path, ""));
             let refused = |why: String| format!("{text:?} is no s3://BUCKET/PREFIX: {why}");
             check_bucket_name(bucket).map_err(|why| refused(why.to_string()))?;

@@ -8,6 +8,9 @@ use synod_mvcc::Revision;
 /// What the source of a table's feed begins with.
 pub const TABLE_SCHEME: &str = "table://";
 
+/// What the source of a bucket's feed begins with.
+pub const OBJECTS_SCHEME: &str = "s3://";
+
 /// A change feed.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Feed {
@@ -103,6 +106,13 @@ impl Feed {
     #[must_use]
     pub fn stop(&self) -> Option<Stop> {
         if let State::Stopped(why) = self.state { Some(why) } else { None }
+    }
+
+    /// Whether its messages depend on the topic's `cleanup.policy`: deleted objects and items get tombstones only in a compacted topic.
+    #[must_use]
+    pub fn depends_on_compaction(&self) -> bool {
+        let has_objects = self.key_space.is_empty() && self.source.starts_with(OBJECTS_SCHEME);
+        has_objects || self.table.is_some()
     }
 
     pub(crate) fn write(&self, out: &mut Writer) {

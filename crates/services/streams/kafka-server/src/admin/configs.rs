@@ -6,6 +6,7 @@ use crate::errors::{fields, of_topics};
 use std::collections::BTreeSet;
 use synod_auth::TopicUse;
 use synod_kafka_rules::Error;
+use synod_kafka_rules::feed::Feed;
 use synod_kafka_rules::settings::{Setting, Settings};
 use synod_kafka_rules::topics::{Topic, check_name};
 use synod_kafka_wire::ErrorCode;
@@ -178,13 +179,31 @@ async fn alter(
     check_name(name)?;
     call.streams
         .change_topic(&call.access, (name, TopicUse::Manage), &|topics, _| {
-            let mut topic = Topic::clone(topics.existing(name)?);
+            let before = topics.existing(name)?;
+            let mut topic = Topic::clone(before);
             edit(&mut topic.settings)?;
             topic.settings.check()?;
+            if call.access.environment().has_defaults_of(5) {
+                check_late_compaction(before, &topic.settings)?;
+            }
             let command = (!only_checks).then(|| topics.store(&topic));
             Ok((topic, command))
         })
         .await
+}
+
+/// A compacted feed equals its source, which one that has left out tombstones so far would not.
+fn check_late_compaction(topic: &Topic, wanted: &Settings) -> Result<(), Error> {
+    let begins_compaction = wanted.compacts() && !topic.settings.compacts();
+    if !begins_compaction || !topic.feed.as_ref().is_some_and(Feed::depends_on_compaction) {
+        return Ok(());
+    }
+    let text = format!(
+        "the feed '{}' cannot become compacted, because it has no tombstones for what was deleted so far: create \
+         another one with `synod topic create NAME --follow SOURCE --snapshot --config cleanup.policy=compact`",
+        topic.name
+    );
+    Err(Error::new(ErrorCode::INVALID_CONFIG, text))
 }
 
 /// Takes each name of a request, and whether it has the value that it needs.
