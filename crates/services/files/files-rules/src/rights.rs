@@ -27,6 +27,8 @@ pub struct Action {
 /// The right of a role that allows an action.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Role {
+    /// Everybody, unless a policy denies it.
+    Undenied,
     Login,
     /// Any right at or below the key.
     Any,
@@ -73,6 +75,7 @@ actions! {
         GET_LOCK_CONFIGURATION "GetBucketObjectLockConfiguration", GET_LIFECYCLE "GetLifecycleConfiguration",
         GET_ENCRYPTION "GetEncryptionConfiguration";
     false, Read: LIST_BUCKET "ListBucket", LIST_VERSIONS "ListBucketVersions", LIST_UPLOADS "ListBucketMultipartUploads";
+    false, Undenied: LIST_BY_RENAME "ListBucket";
     false, Write: CREATE_BUCKET "CreateBucket", DELETE_BUCKET "DeleteBucket", PUT_BUCKET_CORS "PutBucketCORS",
         PUT_BUCKET_TAGGING "PutBucketTagging", LIST_UPLOADS_AS_WRITER "ListBucketMultipartUploads";
     false, Manage: DELETE_CONFIGURED_BUCKET "DeleteBucket", PUT_BUCKET_ACL "PutBucketAcl", PUT_BUCKET_POLICY "PutBucketPolicy", DELETE_BUCKET_POLICY "DeleteBucketPolicy",
@@ -152,17 +155,18 @@ impl Right {
         is_staged(&self.key) && (is_reserved || (caller.meets)(&Need::Root))
     }
 
-    /// What a role must have.
-    fn need(&self) -> Need {
+    /// What a role must have, if anything.
+    fn need(&self) -> Option<Need> {
         let (bucket, key) = (self.bucket.clone(), self.key.clone());
-        Need::Files(match self.action.role {
-            Role::Login => return Need::Login,
-            Role::Root => return Need::Root,
+        Some(Need::Files(match self.action.role {
+            Role::Undenied => return None,
+            Role::Login => return Some(Need::Login),
+            Role::Root => return Some(Need::Root),
             Role::Any => FileNeed::Enter { bucket, key },
             Role::Read => FileNeed::Read { bucket, key },
             Role::Write => FileNeed::Write { bucket, key },
             Role::Manage => FileNeed::Manage { bucket, key },
-        })
+        }))
     }
 }
 
@@ -187,9 +191,9 @@ impl State {
     ) -> Result<Option<Vec<Need>>, Error> {
         let (mut buckets, mut needs) = (BTreeMap::new(), Vec::new());
         for right in rights {
-            let need = if right.is_of_staging(caller) { Need::Root } else { right.need() };
-            if matches!(need, Need::Login | Need::Root) {
-                needs.push(need);
+            let need = if right.is_of_staging(caller) { Some(Need::Root) } else { right.need() };
+            if matches!(need, Some(Need::Login | Need::Root)) {
+                needs.extend(need);
                 continue;
             }
             let found = match buckets.entry(&right.bucket) {
@@ -197,13 +201,14 @@ impl State {
                 Entry::Vacant(new) => new.insert(self.bucket_with_policy(&right.bucket)?),
             };
             let Some((StoredBucket { bucket, .. }, policy)) = found else {
-                needs.push(need);
+                needs.extend(need);
                 continue;
             };
             let is_exempt = || right.action.is_about_policy() && (caller.meets)(&Need::Root);
             if policy.denies(caller.user, right) && !is_exempt() {
                 return Ok(None);
             }
+            let Some(need) = need else { continue };
             let blocked = bucket.settings.blocked();
             if (caller.meets)(&need) {
                 needs.push(need);

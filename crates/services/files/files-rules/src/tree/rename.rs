@@ -162,6 +162,8 @@ impl State {
             self.find_bucket(to.bucket())?.map(|it| it.bucket.settings).unwrap_or_default();
         let mut entry =
             entry.within(&source).only_if(is_empty(to.below())).if_unchanged(to.marker_key());
+        // The target shows the names, which a policy may hide at the source.
+        entry = entry.needing([Action::LIST_BY_RENAME.below(from.bucket(), &from.prefix())]);
         if !from.is_bucket() {
             entry = entry.only_if(has_keys(from.tree()));
         }
