@@ -51,12 +51,11 @@ impl Location {
         self.key.rsplit('/').next().unwrap_or_default()
     }
 
-    /// Says that a listing of this prefix has failed, and what may help if a right is missing.
+    /// Says that a listing of this prefix has failed, and what may help if the user's roles lack a right.
     pub(super) fn not_listed(&self, problem: Problem) -> Problem {
+        let lacks_role = problem.reason().starts_with("permission denied: the user has no right");
         match problem.about(self) {
-            Problem::Refused(text)
-                if text.contains("permission denied") && !self.is_directory() =>
-            {
+            Problem::Refused(text) if lacks_role && !self.is_directory() => {
                 let directory = self.directory();
                 Problem::Refused(format!(
                     "{text}. A right to {directory} does not cover {self}, which also matches the names \
@@ -87,6 +86,16 @@ impl fmt::Display for Location {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_missing_role_gets_the_hint_about_the_slash() {
+        let location = Location::parse("abc/d").unwrap();
+        let has_hint = |message| {
+            location.not_listed(Problem::refused_with(message)).reason().contains("add the slash")
+        };
+        assert!(has_hint("etcdserver: permission denied"));
+        assert!(!has_hint("permission denied by the bucket's policy"));
+    }
 
     #[test]
     fn a_location_has_a_valid_bucket_and_any_key() {
