@@ -121,8 +121,8 @@ def a_version_keeps_its_bytes(step: Step) -> Iterator[object]:
         elif version.id == "null" and settings.versioning != "Enabled":
             is_allowed = True
         else:
-            is_allowed = (step.request.undeletes and version.content is None
-                          and not settings.says("Deny", step.request.user, "DeleteObjectVersion", version.name))
+            is_marker = version.content is None
+            is_allowed = step.request.undeletes and is_marker and step.may("DeleteObjectVersion", version.name)
         if not is_allowed:
             yield version
 

@@ -22,6 +22,9 @@ Examples:
   synod files rm --recursive photos/2026
   synod files rm --recursive --bucket photos";
 
+/// How a member refuses to delete a bucket if nothing but its objects prevents that.
+const ONLY_OBJECTS_REMAIN: &str = "the bucket has objects: delete them first";
+
 /// `synod files rm`.
 #[derive(Args, Clone, Debug)]
 pub struct Rm {
@@ -58,12 +61,23 @@ impl Rm {
                 progress.require_any(&directory)
             }
             (true, false) => delete_bucket(remote, location).await,
-            (true, true) => {
-                delete_all(remote, &directory, progress).await?;
-                delete_bucket(remote, location).await
-            }
+            (true, true) => delete_bucket_with_objects(remote, location, progress).await,
         }
     }
+}
+
+/// Tries the bucket first, so that no object is deleted if the bucket must stay.
+async fn delete_bucket_with_objects(
+    remote: Remote<'_>,
+    bucket: &Location,
+    progress: &Progress,
+) -> Result<(), Problem> {
+    match delete_bucket(remote, bucket).await {
+        Err(Problem::Refused(text)) if text.ends_with(ONLY_OBJECTS_REMAIN) => {}
+        result => return result,
+    }
+    delete_all(remote, bucket, progress).await?;
+    delete_bucket(remote, bucket).await
 }
 
 async fn delete_one(
@@ -100,10 +114,15 @@ async fn delete_keys(
     location: &Location,
     keys: Vec<String>,
 ) -> Result<u64, Problem> {
+    // Of several keys, the member names the one that it refuses.
+    let subject = match keys.as_slice() {
+        [key] => location.with_key(key),
+        _ => location.clone(),
+    };
     let request = pb::DeleteRequest { bucket: location.bucket.clone(), keys };
     let delete = |mut client: Client, request| async move { client.delete(request).await };
     let response = remote.call(Kind::Once, request, delete).await;
-    Ok(response.map_err(|problem| problem.about(location))?.deleted)
+    Ok(response.map_err(|problem| problem.about(subject))?.deleted)
 }
 
 async fn delete_bucket(remote: Remote<'_>, location: &Location) -> Result<(), Problem> {

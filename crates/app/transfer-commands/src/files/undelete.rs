@@ -61,7 +61,7 @@ impl Undelete {
         }
         if need_key > 0 {
             eprintln!(
-                "WARNING: {need_key} objects are not back: they were replaced since, and only a client with their key can copy the old version"
+                "WARNING: {need_key} objects are not back: only a client with their key can copy the old version. A user with the right `manage` can bring back those that were not replaced since"
             );
         }
         Ok(Report {

@@ -91,6 +91,18 @@ impl BucketChange {
     }
 }
 
+impl Settings {
+    /// What the deletion of a bucket needs beside [`Action::DELETE_BUCKET`]. Deleting and recreating a bucket removes its
+    /// settings, so it needs the right to change them.
+    #[must_use]
+    pub fn action_to_delete(self) -> Option<Action> {
+        if self.quota_bytes.is_some() {
+            return Some(Action::ROOT);
+        }
+        (self != Self::default()).then_some(Action::DELETE_CONFIGURED_BUCKET)
+    }
+}
+
 impl State {
     /// Creates a bucket, unless it exists.
     ///
@@ -158,13 +170,7 @@ impl State {
         if self.first(versions.clone())?.is_some() {
             return Err(Refusal::BucketHasVersions.into());
         }
-        // Deleting and recreating a bucket removes its settings, so it needs the right to change them.
-        let action = match bucket.bucket.settings {
-            Settings { quota_bytes: Some(_), .. } => Some(Action::ROOT),
-            settings => {
-                (settings != Settings::default()).then_some(Action::DELETE_CONFIGURED_BUCKET)
-            }
-        };
+        let action = bucket.bucket.settings.action_to_delete();
         let guarded = |mut entry: Entry| {
             entry.rights.extend(action.map(|it| it.in_bucket(name)));
             entry.needing([Action::DELETE_BUCKET.in_bucket(name)]).within(&bucket)
@@ -208,6 +214,8 @@ impl State {
         let bytes_max =
             if kind == Document::Lifecycle { LIFECYCLE_BYTES_MAX } else { CORS_BYTES_MAX };
         let key = keys::document(kind, name);
+        let entry =
+            if kind == Document::Lifecycle { admitted_on_full_disk(entry, &key) } else { entry };
         let entry = match text {
             Some(text) if text.len() > bytes_max => return Err(Refusal::MetadataTooLarge.into()),
             Some(text) => entry.put(key, text),
@@ -215,4 +223,10 @@ impl State {
         };
         Ok(Decision::Propose(entry, ()))
     }
+}
+
+/// A node with a nearly full disk admits only entries with a deletion, but lifecycle rules free space too. So their entry
+/// deletes the key behind theirs, which never exists.
+fn admitted_on_full_disk(entry: Entry, key: &[u8]) -> Entry {
+    entry.delete(keys::next(key))
 }

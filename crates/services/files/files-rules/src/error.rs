@@ -79,6 +79,10 @@ pub enum Refusal {
     DeniedByPolicy,
     /// The user lacks the right `manage`.
     NeedsManage,
+    /// The user lacks the right `manage`, which the deletion of a bucket with settings needs.
+    DeletionNeedsManage,
+    /// The user is no administrator, which the deletion of a bucket with a quota needs.
+    DeletionNeedsRoot,
     /// The bucket's [`PublicAccessBlock`](crate::PublicAccessBlock) refuses it.
     PublicAccessBlocked,
     /// The bucket would exceed its quota of so many bytes.
@@ -138,6 +142,8 @@ impl Refusal {
             self,
             DeniedByPolicy
                 | NeedsManage
+                | DeletionNeedsManage
+                | DeletionNeedsRoot
                 | PublicAccessBlocked
                 | Retained(_)
                 | LegalHold
@@ -198,6 +204,8 @@ impl fmt::Display for Refusal {
             Self::NeedsVersion4 => f.write_str("this needs cluster version 4: run `synod cluster upgrade` once all members run this release"),
             Self::DeniedByPolicy => f.write_str("permission denied by the bucket's policy"),
             Self::NeedsManage => f.write_str("permission denied: this needs `synod role grant-permission ROLE manage --files BUCKET`, or a policy that allows it"),
+            Self::DeletionNeedsManage => f.write_str("permission denied: the bucket has settings, such as versioning, a policy or encryption, so its deletion needs `synod role grant-permission ROLE manage --files BUCKET`, or a policy that allows it"),
+            Self::DeletionNeedsRoot => f.write_str("permission denied: the bucket has a quota, so only an administrator can delete it: ask one to delete it, or to remove the quota"),
             Self::PublicAccessBlocked => f.write_str("the bucket blocks public access: `synod files bucket BUCKET --public-access allowed` lifts the block, as does DeletePublicAccessBlock"),
             Self::QuotaExceeded(bytes) => write!(f, "the bucket would exceed its quota of {bytes} bytes: delete objects, old versions or uploads, or raise it with `synod files bucket BUCKET --quota SIZE`"),
             Self::NoSuchVersion => f.write_str("the object has no version with this id"),

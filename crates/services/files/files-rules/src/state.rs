@@ -47,6 +47,14 @@ impl State {
         self.scan(keys::prefixed(keys::BUCKETS)).map(|found| bucket_of(&found?)).collect()
     }
 
+    /// Whether any bucket exists.
+    ///
+    /// # Errors
+    /// The state cannot be read.
+    pub fn has_buckets(&self) -> Result<bool, Error> {
+        Ok(self.first(keys::prefixed(keys::BUCKETS))?.is_some())
+    }
+
     /// A large setting of a bucket.
     ///
     /// # Errors

@@ -48,7 +48,7 @@ impl State {
     }
 
     /// Takes the next step of bringing back the object that a deleted name had at a time. Unless the caller `may_erase` delete
-    /// markers, it must copy the object.
+    /// markers, as [`Action::DELETE_VERSION`] allows, it must copy the object.
     ///
     /// # Errors
     /// [`Refusal::NoSuchBucket`].
@@ -82,7 +82,7 @@ impl State {
             let step = if newer_count == 0 { Undeletion::Complete } else { Undeletion::Partial };
             // With its old age, the rule that has expired it would do so again.
             let next = history.older().next().transpose()?.map(|next| next.arriving(now));
-            let rights = [Action::PUT_OBJECT.on(name), Action::DELETE_VERSION_AS_WRITER.on(name)];
+            let rights = [Action::PUT_OBJECT.on(name), Action::DELETE_VERSION.on(name)];
             return Ok(Decision::Propose(
                 history.erasing_above(marker, next, false, now)?.needing(rights),
                 step,

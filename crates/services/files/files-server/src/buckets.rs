@@ -7,7 +7,8 @@ use crate::{Error, Files, principals, usage};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use synod_access::{Access, AuditResult};
-use synod_files_rules::{Action, Bucket, BucketChange, Document, Refusal, Retention, Usage};
+use synod_auth::Denied;
+use synod_files_rules::{Action, Bucket, BucketChange, Document, Path, Refusal, Retention, Usage};
 
 impl Files {
     /// The buckets in which the caller has a right, by name.
@@ -34,6 +35,11 @@ impl Files {
         let with_usage =
             |it: Bucket| (tally.buckets.get(&it.name).copied().unwrap_or_default(), it);
         Ok(state.buckets()?.into_iter().map(with_usage).map(|(usage, it)| (it, usage)).collect())
+    }
+
+    /// Whether this node knows of any bucket. It checks no rights.
+    pub fn has_buckets(&self) -> Result<bool, Error> {
+        Ok(self.shared.cluster.state()?.has_buckets()?)
     }
 
     /// A bucket in which the caller has a right.
@@ -74,12 +80,36 @@ impl Files {
             .await
     }
 
-    /// Deletes a bucket without objects and versions, and aborts its uploads.
+    /// Deletes a bucket without objects and versions, and aborts its uploads. A missing right is reported before a bucket
+    /// that is not empty, so that a client learns of it before it deletes the objects.
     pub async fn delete_bucket(&self, access: &Access, name: &str) -> Result<(), Error> {
         let rights = [Action::DELETE_BUCKET.in_bucket(name)];
         let request = self.request(access, &rights)?;
+        let bucket = request.confirmed_state().await?.bucket(name)?;
+        self.require_to_delete_settings(access, &bucket).await?;
         while !request.write_confirmed(|state, now| state.delete_bucket(name, now)).await? {}
         Ok(())
+    }
+
+    async fn require_to_delete_settings(
+        &self,
+        access: &Access,
+        bucket: &Bucket,
+    ) -> Result<(), Error> {
+        let Some(action) = bucket.settings.action_to_delete() else { return Ok(()) };
+        match self.require(access, &[action.in_bucket(&bucket.name)]).await {
+            Err(Error::Refused(Refusal::NeedsManage)) => Err(Refusal::DeletionNeedsManage.into()),
+            Err(Error::Denied(Denied::NotPermitted)) if action == Action::ROOT => {
+                Err(Refusal::DeletionNeedsRoot.into())
+            }
+            checked => checked,
+        }
+    }
+
+    /// Refuses a caller who may not delete every object of a bucket.
+    pub async fn require_to_empty_bucket(&self, access: &Access, name: &str) -> Result<(), Error> {
+        let rights = [Action::DELETE_BUCKET.in_bucket(name)];
+        self.require_to_delete_all(access, &rights, &Path::new(name, "")?).await
     }
 
     /// A large setting of a bucket.

@@ -113,13 +113,34 @@ impl Files {
 
     /// An access whose one line in the audit log names the objects that the caller may not delete.
     fn naming_refused(&self, access: &Access, deletions: &[Deletion]) -> Access {
-        let Ok(state) = self.shared.cluster.state() else { return access.clone() };
-        let mut refused = deletions.iter().filter(|it| !self.allows(access, &it.right(&state)));
-        match (refused.next(), refused.count()) {
-            (None, _) => access.clone(),
-            (Some(first), 0) => access.about(first.name.to_string()),
-            (Some(first), more) => access.about(format!("{} and {more} more", first.name)),
+        match self.refused_names(access, deletions) {
+            Some(names) => access.about(names),
+            None => access.clone(),
         }
+    }
+
+    /// Names the first object that the caller may not delete, and counts the others. Logs nothing.
+    #[must_use]
+    pub fn refused_names(&self, access: &Access, deletions: &[Deletion]) -> Option<String> {
+        let state = self.shared.cluster.state().ok()?;
+        let mut refused =
+            deletions.iter().filter(|deletion| !self.allows(access, &deletion.right(&state)));
+        let first = refused.next()?;
+        Some(match refused.count() {
+            0 => first.name.to_string(),
+            more => format!("{} and {more} more", first.name),
+        })
+    }
+
+    /// Refuses a caller who lacks the right to any of these deletions.
+    pub async fn require_to_delete(
+        &self,
+        access: &Access,
+        deletions: &[Deletion],
+    ) -> Result<(), Error> {
+        let state = self.shared.cluster.state()?;
+        let rights: Vec<Right> = deletions.iter().map(|deletion| deletion.right(&state)).collect();
+        self.require(&self.naming_refused(access, deletions), &rights).await
     }
 
     /// Deletes objects in one entry, and returns the new results; `None` if there are none. Leaves out those that need further
@@ -174,8 +195,8 @@ impl Files {
         Ok(Some(settled).filter(|it| !it.is_empty()))
     }
 
-    /// Brings back the next deleted objects with a prefix, as they were at a time. It deletes no version with bytes, so the
-    /// rights to read and to write are enough. Can be repeated.
+    /// Brings back the next deleted objects with a prefix, as they were at a time. It removes delete markers only for a
+    /// caller who may do so through S3, and otherwise copies. Can be repeated.
     pub async fn undelete(
         &self,
         access: &Access,
@@ -216,13 +237,16 @@ impl Files {
             let mut rights = Vec::new();
             let mut bytes = 0;
             for name in names {
-                let may_erase =
-                    allows(&state, &caller, &Action::DELETE_VERSION_AS_WRITER.on(&name));
+                let may_erase = allows(&state, &caller, &Action::DELETE_VERSION.on(&name));
                 if let Decision::Done(Undeletion::Copy(id)) =
                     state.undelete(&name, at_ms, may_erase, now)?
                 {
-                    bytes += state.history(&name)?.object(Some(id))?.size;
+                    let old = state.history(&name)?.object(Some(id))?;
+                    bytes += old.size;
                     rights.push(Right { version: Some(id), ..Action::GET_OBJECT.on(&name) });
+                    if !old.properties.tags.is_empty() {
+                        rights.push(Action::PUT_OBJECT_TAGGING.on(&name));
+                    }
                 }
             }
             Ok::<_, Error>((rights, bytes))
@@ -242,7 +266,7 @@ impl Files {
     ) -> Result<Option<Undeletion>, Error> {
         let rights = [Action::PUT_OBJECT.on(&name)];
         let request = self.request(access, &rights)?;
-        let may_erase = self.allows(access, &Action::DELETE_VERSION_AS_WRITER.on(&name));
+        let may_erase = self.allows(access, &Action::DELETE_VERSION.on(&name));
         let id = loop {
             match request.write(|state, now| state.undelete(&name, at_ms, may_erase, now)).await? {
                 Undeletion::Partial => {}
@@ -257,6 +281,7 @@ impl Files {
             download => download?,
         };
         let is_public = old.properties.is_public
+            && self.allows(access, &Action::PUT_OBJECT_ACL.on(&name))
             && !self.bucket(access, name.bucket()).await?.settings.blocked().refuses_acls;
         let options = PutOptions {
             headers: old.headers,

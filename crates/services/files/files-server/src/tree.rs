@@ -222,7 +222,7 @@ impl Files {
     }
 
     /// Refuses the deletion of a directory before its first step, if a policy protects any object in it.
-    async fn require_to_delete_all(
+    pub(crate) async fn require_to_delete_all(
         &self,
         access: &Access,
         rights: &[Right],

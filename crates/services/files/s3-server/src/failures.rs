@@ -53,6 +53,8 @@ fn code_of(refusal: Refusal) -> Code {
         Refusal::IsDeleteMarker => Code::MethodNotAllowed,
         Refusal::DeniedByPolicy
         | Refusal::NeedsManage
+        | Refusal::DeletionNeedsManage
+        | Refusal::DeletionNeedsRoot
         | Refusal::PublicAccessBlocked
         | Refusal::Retained(_)
         | Refusal::LegalHold

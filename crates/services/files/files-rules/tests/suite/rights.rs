@@ -1,9 +1,9 @@
 //! Policies, ACLs and roles together.
 
-use crate::common::{BUCKET, Group, name};
+use crate::common::{BUCKET, Group, inline, name};
 use serde_json::{Value, json};
 use synod_files_rules::{
-    Action, BucketChange, Policy, Principal, Properties, PublicAccessBlock, Refusal, Right,
+    Action, BucketChange, Path, Policy, Principal, Properties, PublicAccessBlock, Refusal, Right,
 };
 
 fn statement(effect: &str, user: &str, action: &str, resource: &str) -> Value {
@@ -74,6 +74,38 @@ fn a_denial_beats_every_allowance_and_the_block_ends_public_ones() {
         ["public/a", "by-acl", "ann/a"].map(|key| allowed(&group, &get(key))),
         ["root", "root", "ann root"]
     );
+}
+
+#[test]
+fn only_a_denial_of_the_listing_prevents_the_rename_of_a_directory() {
+    for has_versions in [false, true] {
+        let mut group = Group::new();
+        if has_versions {
+            group.change(&BucketChange::Versioning(true));
+        }
+        group.put("from/hidden", &inline("text"));
+        let [from, to] = ["from", "to"].map(|key| Path::new(BUCKET, key).unwrap());
+        let entry = group.entry(|state, now| state.rename_prefix(&from, &to, now));
+        let ann_may =
+            |group: &Group| entry.rights.iter().all(|right| allowed(group, right).contains("ann"));
+        let on_objects = statement("Allow", "ann", "s3:*", "/*");
+        group.change(&policy(std::slice::from_ref(&on_objects)).unwrap());
+        assert!(ann_may(&group));
+        group
+            .change(&policy(&[on_objects, statement("Deny", "ann", "s3:ListBucket", "")]).unwrap());
+        assert!(!ann_may(&group));
+    }
+}
+
+#[test]
+fn removing_a_delete_marker_needs_the_right_to_delete_versions() {
+    let mut group = Group::new();
+    group.change(&BucketChange::Versioning(true));
+    group.put("key", &inline("text"));
+    let at_ms = group.now().time_ms;
+    group.delete("key");
+    let entry = group.entry(|state, now| state.undelete(&name("key"), at_ms, true, now));
+    assert!(entry.rights.contains(&Action::DELETE_VERSION.on(&name("key"))));
 }
 
 #[test]
