@@ -2,16 +2,19 @@
 
 import os
 import subprocess
+import time
 
 import pytest
 
-from tests.files.buckets import Bucket, statement
+from tests.files.buckets import BY_DEFAULT, Bucket, expiry, in_days, rule, statement
 from tests.files.test_backups import lose_all_disks
 from tests.hadoop.webhdfs import webhdfs
 from tests.harness.cargo import FOURTH_RELEASE, release
 from tests.harness.checks import TIMEOUT_SECONDS, eventually, in_parallel, wait_for
-from tests.harness.cluster import BUCKET
+from tests.harness.cluster import BUCKET, RESERVE_BYTES
 from tests.harness.run import Run
+from tests.harness.s3 import KIB, MIB
+from tests.transactions.topics import add_user, expect_refusal
 
 
 @pytest.mark.smoke
@@ -51,6 +54,106 @@ def test_a_whole_restore_names_what_a_live_bucket_lacks(run: Run) -> None:
         bucket.set_versioning()
         ended = cluster.attempt(*restore)
         assert ended.returncode == 4 and old in ended.stderr
+
+
+@pytest.mark.smoke
+def test_a_bucket_that_must_stay_keeps_its_objects(run: Run) -> None:
+    with run.cluster(size=1) as cluster:
+        cluster.enable_authentication()
+        ann = add_user(cluster, "ann", "readwrite --files=*")
+        buckets = {name: Bucket(cluster.gateway("n1"), name).create()
+                   for name in ("denied", "quota", "settings", "versions", "part", "plain")}
+        for bucket in buckets.values():
+            bucket.put("a", b"text")
+            bucket.put("z", b"text")
+        buckets["denied"].try_policy(statement("Deny", "*", "s3:DeleteBucket", "denied")).expect(204, "a policy")
+        buckets["part"].try_policy(statement("Deny", "*", "s3:DeleteObject", "part/z")).expect(204, "a policy")
+        buckets["settings"].request("DELETE", publicAccessBlock="").expect(204, "lifting the block")
+        buckets["versions"].set_versioning()
+        cluster.run("files", "bucket", "quota", "--quota=1000")
+        remove = ("files", "rm", "-r", "--bucket")
+        for name, user, why in (("denied", ann, "policy"), ("quota", ann, "only an administrator"),
+                                ("settings", ann, "has settings"), ("versions", cluster.user, "old versions"),
+                                ("part", cluster.user, "may not delete")):
+            expect_refusal(cluster, why, *remove, name, user=user)
+            assert buckets[name].gateway.names(name) == ["a", "z"]
+        assert cluster.read(*remove, "plain", user=ann) == {"objects": 2}
+        assert cluster.read(*remove, "quota") == {"objects": 2}
+
+
+@pytest.mark.smoke
+def test_a_refused_deletion_names_its_object(run: Run) -> None:
+    with run.cluster(size=1) as cluster:
+        bucket = Bucket(cluster.gateway("n1"), BUCKET)
+        few = ["few/a", "few/b.keep", "few/c.keep"]
+        many = [f"many/{number:03}" for number in range(250)]
+        in_parallel(lambda key: bucket.put(key, b"x"), [*few, *many, "many/z.keep"], 8)
+        bucket.try_policy(statement("Deny", "*", "s3:DeleteObject", f"{BUCKET}/*.keep")).expect(204, "a policy")
+        denied = "permission denied by the bucket's policy"
+        expect_refusal(cluster, f"few/b.keep and 1 more: {denied}", "files", "rm", "-r", f"{BUCKET}/few")
+        expect_refusal(cluster, f"many/z.keep: {denied}; objects done: 250", "files", "rm", "-r", f"{BUCKET}/many",
+                       code=4)
+        assert bucket.gateway.names(BUCKET) == [*few, "many/z.keep"]
+
+
+@pytest.mark.smoke
+def test_undelete_allows_no_more_than_s3(run: Run) -> None:
+    """A user who may delete the marker gets the version back as it was. Any other gets a copy, with a put's guards."""
+    with run.cluster(size=1, has_master_key=True) as cluster:
+        cluster.enable_authentication()
+        ann = add_user(cluster, "ann", "readwrite --files=*")
+        bucket = Bucket(cluster.gateway("n1"), BUCKET)
+        bucket.set_versioning()
+        bucket.request("DELETE", publicAccessBlock="").expect(204, "lifting the block")
+        versions = {key: bucket.put(key, b"text", {"x-amz-acl": "public-read"}) for key in ("ann", "root")}
+        # The time has whole seconds.
+        time.sleep(1.1)
+        at = f"--at={in_days(0)}"
+        cluster.run("files", "rm", "-r", BUCKET)
+        bucket.set("encryption", BY_DEFAULT)
+        bucket.try_policy(statement("Deny", "ann", "s3:PutObjectAcl", f"{BUCKET}/*"),
+                          statement("Deny", "ann", "s3:PutObject", f"{BUCKET}/root")).expect(204, "a policy")
+        refused = cluster.attempt("files", "undelete", f"{BUCKET}/root", at, user=ann)
+        assert "policy" in refused.stderr and "slash" not in refused.stderr
+
+        cluster.run("files", "undelete", f"{BUCKET}/ann", at, user=ann)
+        assert len(bucket.versions("ann")) == 3
+        assert "x-amz-server-side-encryption" in bucket.request("HEAD", "ann").headers
+        bucket.get_anonymously("ann").expect(403, "an anonymous get of the copy")
+
+        cluster.run("files", "undelete", f"{BUCKET}/root", at)
+        assert [version.id for version in bucket.versions("root")] == [versions["root"]]
+        bucket.get_anonymously("root").expect(200, "an anonymous get of the version")
+
+
+@pytest.mark.smoke
+def test_a_rename_shows_no_hidden_names(run: Run) -> None:
+    with run.cluster(size=1, ports=("s3", "webhdfs")) as cluster:
+        bucket = Bucket(cluster.gateway("n1"), BUCKET)
+        target = Bucket(cluster.gateway("n1"), "target").create()
+        bucket.put("from/hidden", b"text")
+        bucket.try_policy(statement("Deny", "*", "s3:ListBucket", BUCKET)).expect(204, "a policy")
+        expect_refusal(cluster, "policy", "files", "mv", "-r", f"{BUCKET}/from", "target/to")
+        renamed = webhdfs(cluster, "n1").request("RENAME", f"/{BUCKET}/from", destination="/target/to")
+        renamed.expect(403, "a rename of the directory")
+        cluster.run("files", "mv", f"{BUCKET}/from/hidden", "target/known")
+        assert target.gateway.names("target") == ["known"]
+
+
+def test_a_nearly_full_disk(run: Run) -> None:
+    """Health warns before the first chunk, a commit names the disk, and lifecycle rules can still be set."""
+    with run.nodes(size=1) as cluster:
+        cluster.start_on_small_disks()
+        bucket = Bucket(cluster.gateway("n1"), BUCKET)
+        with cluster.ballast("n1", RESERVE_BYTES * 3 // 4):
+            wait_for("health warns", lambda: cluster.findings("files-full"))
+        eventually(lambda: bucket.put("file", bytes(9 * KIB)))
+        with cluster.ballast("n1", 80 * MIB):
+            wait_for("keys are refused", lambda: cluster.attempt("put", "key", "value").returncode)
+            expect_refusal(cluster, "disk is nearly full: delete data", "txn", "--id=a", "--then=put key value")
+            expect_refusal(cluster, "disk is nearly full, and a commit", "txn", f"--then=del s3://{BUCKET}/file")
+            bucket.set("lifecycle", rule("", expiry(1)))
+            cluster.run("files", "rm", f"{BUCKET}/file")
 
 
 @pytest.mark.engine
