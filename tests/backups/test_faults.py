@@ -72,7 +72,7 @@ def test_store_fails(run: Run) -> None:
 
 
 def test_damage(run: Run) -> None:
-    """A changed byte in any object fails the restore before it leaves anything. The cluster notices, and repairs."""
+    """A changed byte in any object fails the restore, and leaves nothing that starts. The cluster repairs it."""
     with second_synod(run.synod, run.directory) as store, run.cluster(size=1, ports=("s3", "kafka")) as cluster:
         cluster.run("put", "key", "value")
         cluster.run("produce", "topic", "message")
@@ -84,7 +84,8 @@ def test_damage(run: Run) -> None:
             whole, at = store.get(name), run.chance.randrange(9, 50)
             store.put(name, whole[:at] + bytes([whole[at] ^ 1]) + whole[at + 1:])
             ends(cluster, REFUSED, name, "restore", *store.words(), "--data-dir=copy")
-            assert {it.name for it in cluster.directory.glob("copy/*")} <= {"LOCK"}
+            left = {it.name for it in cluster.directory.glob("copy/*")}
+            assert left <= {"LOCK"} or "RESTORING" in left, left
             ends(cluster, 1, name, "verify", *store.words())
             store.put(name, whole)
         store.schedule(cluster, "--every=1s", "--verify-every=1s")

@@ -131,6 +131,23 @@ def test_topic(backups: Backups) -> None:
 
 @pytest.mark.smoke
 @pytest.mark.consensus("raft")
+def test_golden_directory(run: Run) -> None:
+    """A backup of format 9 restores, with a key, an object and a message."""
+    with run.nodes(size=1, ports=("s3", "kafka"), user=None) as cluster:
+        with tarfile.open(pathlib.Path(__file__).with_name("format-9.tar.gz")) as sample:
+            sample.extractall(cluster.directory, filter="data")
+        (listed,) = cluster.read("backup", "list", "backups")
+        assert listed["one_moment"]
+        cluster.run("backup", "restore", "backups", "--name=n1", "--data-dir=n1",
+                    f"--initial-advertise-peer-urls={cluster.peer_url('n1')}")
+        cluster.start("n1")
+        assert cluster.run("get", "key") == "value\n"
+        assert eventually(lambda: cluster.run("consume", "topic", "--to-end")) == "message\n"
+        assert eventually(lambda: cluster.run("files", "cat", "bucket/object")) == "content\n"
+
+
+@pytest.mark.smoke
+@pytest.mark.consensus("raft")
 def test_golden_sample(run: Run) -> None:
     """Two points of format 8 restore, with a key space, an encrypted object and a topic."""
     with (second_synod(run.synod, run.directory) as store, run.nodes(size=1, ports=("s3", "kafka")) as cluster,

@@ -248,8 +248,8 @@ class Cluster:
             self.launch(name, self.synod)
         self.await_ready(*names)
 
-    def set_up(self) -> None:
-        """Forms the cluster with `synod init` and `synod join`."""
+    def set_up(self, *flags: str) -> None:
+        """Forms the cluster with `synod init`, which gets the flags, and `synod join`."""
         def configure(name: str, *words: str) -> Any:
             printed = self.read(*words, "--no-start", f"--name={name}", f"--address={self.host(name)}",
                                 f"--data-dir={name}", f"--config-dir={name}-config", "--set=listen-metrics-urls=",
@@ -257,7 +257,7 @@ class Cluster:
             self.start(name)
             return printed
 
-        first = configure(self.members[0], "init")
+        first = configure(self.members[0], "init", *flags)
         self.tls = ssl.create_default_context(cafile=shutil.copy(first["ca_file"], self.directory))
         self.run("user", "passwd", "root", "--new-password-file=root-password", user=("root", first["root_password"]))
         for name in self.members[1:]:

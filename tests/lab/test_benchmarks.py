@@ -26,6 +26,7 @@ COMMANDS = {
     "logins": "bench/compare-logins.sh 1 100 DIRECTORY",
     "authentication": "bench/compare-authentication.sh 2 DIRECTORY",
     "s3": f"bench/s3/compare.py {SHORT} --clients=4 --sizes=4KiB,8MiB --names=2000 --parts=100 --stream-size=1MiB",
+    "restore": "bench/restore.py --scale=0.01 --rounds=1 --directory=DIRECTORY",
     "backups": f"bench/backups.py {SHORT} --keys=1000 --mib=8",
     "s3-features": f"bench/s3/features.py {SHORT} --objects=2000",
     "hadoop": "bench/hadoop/compare.py --rounds=1 --large-mib=16 --files=20 --directory=DIRECTORY",

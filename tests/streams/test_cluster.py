@@ -281,19 +281,25 @@ def test_one_full_disk(run: Run) -> None:
 
 
 def test_full_disk_after_a_turnover(run: Run) -> None:
-    """What a full follower lacks does not fit beside its old messages, which the others have deleted. It starts over."""
+    """What a full follower lacks does not fit beside its old messages, which are deleted. It starts over."""
     with streams_nodes(run) as cluster:
         cluster.start_on_small_disks(2048 * MIB)
         create_topic(cluster.brokers(), "old")
-        fill(cluster, "old", 600 * MIB)
+        fill(cluster, "old", 400 * MIB)
         follower = next(it for it in cluster.members if cluster.broker(it) not in leaders(cluster.brokers(), "old"))
         with cluster.ballast(follower, free_bytes=400 * MIB):
-            fill(cluster, "old", 400 * MIB)
+            # It first shortens its log.
+            for _ in range(10):
+                if "replica-suspended" not in findings(cluster):
+                    fill(cluster, "old", 100 * MIB)
             expect("replica-suspended" in findings(cluster), "there is no finding")
             with leader(cluster.brokers(), "old") as connection:
                 kept_from = connection.offset("old") - 1
             fill(cluster, "old", 300 * MIB)
-            delete_records(cluster.brokers(), "old", kept_from)
+            admin = library("confluent_kafka.admin").AdminClient({"bootstrap.servers": cluster.brokers()})
+            first_kept = library("confluent_kafka").TopicPartition("old", 0, kept_from)
+            for deletion in admin.delete_records([first_kept]).values():
+                deletion.result(TIMEOUT_SECONDS)
             of_full_disk = {"replica-suspended", "messages-refused"}
             eventually(lambda: expect(of_full_disk.isdisjoint(findings(cluster)), "the follower still has no room"),
                        seconds=180)

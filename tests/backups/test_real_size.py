@@ -1,0 +1,131 @@
+"""Large backups, and stores that are distant, unreliable or simple."""
+
+import concurrent.futures
+import subprocess
+import time
+
+import pytest
+
+from tests.backups import real_size
+from tests.backups.plain_store import plain_store
+from tests.backups.stores import back_up, destroy, status
+from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect, wait_for
+from tests.harness.cluster import BUCKET, Cluster
+from tests.harness.run import Run
+from tests.harness.s3 import KIB, MIB, Content
+from tests.tables.client import dynamo, item
+
+
+def expect_no_start(cluster: Cluster) -> None:
+    ended = subprocess.run([cluster.synod, "start", *cluster.node_flags("n1", cluster.synod)], cwd=cluster.directory,
+                           capture_output=True, text=True, timeout=TIMEOUT_SECONDS)
+    assert ended.returncode != 0 and "restore" in ended.stderr, ended
+
+
+@pytest.mark.timeout(1800)
+def test_restore_is_killed(run: Run) -> None:
+    """2 GB from a store with 50 ms of latency and 1% of errors. Three kills cost less than 30% more downloads."""
+    with plain_store(run.directory) as server, run.cluster(size=1, ports=real_size.PORTS, user=None) as cluster:
+        data = real_size.Data(run.scaled(100, least=20) / 100)
+        data.load(cluster, server)
+        destroy(cluster)
+        server.latency_seconds = 0.05
+        server.error_share = 0.01
+        server.sent_bytes = 0
+        for share in (0.15, 0.5, 0.8):
+            assert not real_size.restore(cluster, server, share * data.total_bytes).is_complete
+            expect_no_start(cluster)
+        assert real_size.restore(cluster, server).is_complete
+        run.say(f"downloaded {server.sent_bytes / data.total_bytes:.2f} times the data")
+        assert server.sent_bytes <= 1.3 * data.total_bytes
+        assert not list(cluster.directory.glob("n1/RESTORING*"))
+        cluster.start("n1")
+        eventually(lambda: data.check(cluster))
+
+
+def test_restore_waits_for_the_store(run: Run) -> None:
+    """The store fails for longer than its client retries, and the restore says so."""
+    with plain_store(run.directory) as server, run.cluster(size=1, user=None) as cluster:
+        content = Content("large", 200 * MIB)
+        cluster.gateway("n1").store(f"{BUCKET}/large", content)
+        server.store.schedule(cluster)
+        destroy(cluster)
+        server.sent_bytes = 0
+        server.latency_seconds = 0.3
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            restored = pool.submit(real_size.restore, cluster, server)
+            wait_for("the restore has begun", lambda: server.sent_bytes > MIB)
+            server.error_share = 1
+            wait_for("it waits", lambda: "waiting for the store" in (cluster.directory / "restore.log").read_text())
+            server.error_share = 0
+            assert restored.result().is_complete
+        cluster.start("n1")
+        eventually(lambda: cluster.gateway("n1").expect_content(f"{BUCKET}/large", content))
+
+
+def test_first_backup_takes_long(run: Run) -> None:
+    """The keys are restorable before the files, a restart repeats no upload, and only complete backups remain."""
+    with plain_store(run.directory) as server, run.cluster(size=1, user=None) as cluster:
+        store = server.store
+        contents = {f"{BUCKET}/{number}": Content(str(number), 4 * MIB) for number in range(100)}
+        for name, content in contents.items():
+            cluster.gateway("n1").store(name, content)
+        cluster.run("put", "key", "value")
+        # At most 16 MiB are on their way.
+        server.latency_seconds = 1
+        cluster.run("backup", "schedule", *store.words(), "--every=1h")
+        wait_for("there is a backup of the keys", lambda: store.points(cluster))
+        assert status(cluster)["backup"] is None
+        cluster.run("backup", "restore", *store.words(), "--prefix=key", "--as=copy")
+        assert cluster.run("get", "copy") == "value\n"
+        before = server.received_bytes
+        wait_for("the next slice is under way", lambda: server.received_bytes > before + 60 * MIB)
+        cluster.kill("n1")
+        server.latency_seconds = 0
+        cluster.start("n1")
+        back_up(cluster)
+        assert server.received_bytes < 440 * MIB
+        cluster.run("backup", "verify", *store.words())
+        destroy(cluster)
+        store.restore(cluster)
+        cluster.start("n1")
+        for name, content in contents.items():
+            eventually(lambda: cluster.gateway("n1").expect_content(name, content))
+
+
+def test_store_without_bulk_deletion(run: Run) -> None:
+    """Old backups are pruned all the same."""
+    with plain_store(run.directory) as server, run.cluster(size=1, ports=(), user=None) as cluster:
+        first = server.store.schedule(cluster, "--every=1s", "--keep=2s")["backup"]
+        wait_for("the first backup is gone", lambda: not list(server.objects.glob(f"*{first}*")))
+        assert status(cluster)["pruning_error"] is None
+
+
+def test_requests_of_a_backup(run: Run) -> None:
+    """The guide derives the cost of a month from them."""
+    with plain_store(run.directory) as server, run.cluster(size=1, ports=(), user=None) as cluster:
+        server.store.schedule(cluster, "--every=1h")
+        wait_for("the first maintenance has ended", lambda: status(cluster)["pruned"])
+        back_up(cluster)
+        server.requests.clear()
+        cluster.run("put", "key", "value")
+        back_up(cluster)
+        assert server.requests == {"PUT": 2, "GET": 1, "LIST": 1}
+
+
+def test_gap_rereads_no_table(run: Run) -> None:
+    """A table keeps a minute of history, unless the next backup needs more."""
+    with (plain_store(run.directory) as server,
+          run.cluster("--test-cluster", size=1, ports=("dynamodb",), user=None) as cluster):
+        table = dynamo(cluster)
+        eventually(lambda: table.create("items", "name:S"))
+        table.put_all("items", [item(name=str(number), value="x" * 10 * KIB) for number in range(500)])
+        server.store.schedule(cluster, "--every=1d")
+        for minute in range(30):
+            table.put("items", item(name=str(minute)))
+            cluster.run("cluster", "clock", "step", "1m")
+            # Compactions are due at each step, and leave no trace if they wait.
+            time.sleep(0.1)
+        log = (cluster.directory / "n1.log").read_text()
+        expect("history is compacted automatically" in log, "no compaction was due")
+        assert back_up(cluster)["read_bytes"] < 500 * KIB
