@@ -143,7 +143,7 @@ def test_golden_directory(run: Run) -> None:
         cluster.start("n1")
         assert cluster.run("get", "key") == "value\n"
         assert eventually(lambda: cluster.run("consume", "topic", "--to-end")) == "message\n"
-        assert eventually(lambda: cluster.run("files", "cat", "bucket/object")) == "content\n"
+        assert eventually(lambda: Bucket(cluster.gateway("n1"), "bucket").get("object")) == b"content\n"
 
 
 @pytest.mark.smoke

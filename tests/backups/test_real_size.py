@@ -10,7 +10,7 @@ from tests.backups import real_size
 from tests.backups.plain_store import plain_store
 from tests.backups.stores import back_up, destroy, status
 from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect, wait_for
-from tests.harness.cluster import BUCKET, Cluster
+from tests.harness.cluster import BUCKET, REFUSED, Cluster
 from tests.harness.run import Run
 from tests.harness.s3 import KIB, MIB, Content
 from tests.tables.client import dynamo, item
@@ -35,6 +35,9 @@ def test_restore_is_killed(run: Run) -> None:
         for share in (0.15, 0.5, 0.8):
             assert not real_size.restore(cluster, server, share * data.total_bytes).is_complete
             expect_no_start(cluster)
+        without_files = cluster.attempt("backup", "restore", *server.store.words(), "--name=n1", "--data-dir=n1",
+                                        f"--initial-advertise-peer-urls={cluster.peer_url('n1')}", "--keys-first")
+        assert without_files.returncode == REFUSED, without_files
         assert real_size.restore(cluster, server).is_complete
         run.say(f"downloaded {server.sent_bytes / data.total_bytes:.2f} times the data")
         assert server.sent_bytes <= 1.3 * data.total_bytes

@@ -434,6 +434,19 @@ fn a_hidden_point_is_not_confirmed_and_a_claim_stops_the_other_copy() {
 }
 
 #[test]
+fn two_writers_with_one_term_notice_each_other() {
+    let mut world = World::new(1);
+    world.change();
+    let lineage = lineage_up_to(world.point());
+    world.take_over();
+    let twin = Chain::open(&world.store, &KEY, CLUSTER, world.term, lineage).unwrap();
+    world.point();
+    world.chain = twin;
+    let newest = world.point();
+    assert!(matches!(world.chain.confirm_newest(newest), Err(BackupError::LaterWriter { .. })));
+}
+
+#[test]
 fn a_new_writer_uses_the_chunks_of_an_interrupted_one() {
     let mut world = World::new(1);
     (0..4).for_each(|_| world.append(partition(0), 1_100_000));

@@ -46,6 +46,8 @@ pub struct PointWriter<'a> {
     /// The point refers to none of these chunks.
     pub(super) damaged: BTreeSet<ChunkName>,
     pub(super) renewed_bytes: u64,
+    /// The groups of which it uses nothing from the point before.
+    pub(super) reread: BTreeSet<u64>,
     /// What it has read from the cluster.
     pub read_bytes: u64,
     /// The inventory of each group that it has saved, if this is set before.
@@ -128,7 +130,15 @@ impl Chain {
         let store = &self.uploads.folder.store;
         let since_ms = self.previous_ms.map(|time_ms| time_ms.min(own.time_ms));
         let since_ms = since_ms.map(|time_ms| time_ms.saturating_sub(FOREIGN_CLOCK_LAG_MS_MAX));
-        match store.points_since(own.cluster, since_ms)?.pop() {
+        let mut points = store.points_since(own.cluster, since_ms)?;
+        // A clone of a running machine has the same term, and each copy's point is the newest for a while.
+        let is_twin = |pair: &[PointName]| {
+            pair[0].sequence == pair[1].sequence && pair[0].term() == own.term()
+        };
+        if points.windows(2).any(is_twin) {
+            return Err(store.later_writer(own.cluster, own.term()));
+        }
+        match points.pop() {
             Some(newest) if newest == own => Ok(()),
             Some(newest) if newest > own => Err(store.later_writer(own.cluster, newest.term())),
             _ => Err(BackupError::Store {
@@ -178,6 +188,7 @@ impl Chain {
             batches: BTreeMap::new(),
             damaged,
             renewed_bytes: 0,
+            reread: BTreeSet::new(),
             read_bytes: 0,
             inventories: None,
         })
@@ -272,6 +283,17 @@ impl PointWriter<'_> {
     pub fn earlier_secrets(&self) -> Result<Vec<Record>, BackupError> {
         Overlay::of(&self.chain.uploads.folder, self.chain.earlier.runs((0, Kind::Accounts)))?
             .collect()
+    }
+
+    /// Has a group saved whole, because it may have lost a part of what the point before has.
+    pub fn reread(&mut self, group: u64) {
+        self.reread.insert(group);
+    }
+
+    /// Whether the point before could not read a group.
+    #[must_use]
+    pub fn was_stale(&self, group: u64) -> bool {
+        self.chain.earlier.stale.contains_key(&group)
     }
 
     /// Takes the state of a group from the point before, if that has it.

@@ -184,13 +184,18 @@ impl PointWriter<'_> {
 
     /// Decides which tables of the point before are continued.
     fn prepare(&mut self, group: u64) -> Result<(Receiver, DeltaRequest), BackupError> {
-        let (index, saved) = self.earlier_batches(group)?;
+        let continues = !self.reread.contains(&group);
+        let (index, saved) = match continues {
+            true => self.earlier_batches(group)?,
+            false => (Table::of(None, self.time_ms), SavedBatches::default()),
+        };
         let (state, mut tables) = (
             self.chain.earlier.states.get(&group).copied(),
             BTreeMap::from([(Kind::Batches, index)]),
         );
         for kind in [Kind::History, Kind::Records] {
-            let earlier = self.chain.earlier.tables.get(&(group, kind)).cloned();
+            let earlier =
+                self.chain.earlier.tables.get(&(group, kind)).filter(|_| continues).cloned();
             tables.extend(
                 earlier.filter(|it| !it.is_outgrown() && !self.renews(it)).map(|it| (kind, it)),
             );

@@ -22,6 +22,9 @@ use tracing::warn;
 /// The other voters that must have the state before one gives it up. So no entry is left with a single copy.
 const OTHER_VOTERS_MIN: usize = 2;
 
+/// Replicas of one group differ in size, so the room must exceed the leader's by this part.
+const MARGIN_DIVISOR: u64 = 8;
+
 /// Runs as long as the node.
 pub(crate) async fn rejoin_without_room(node: NodeHandle) {
     loop {
@@ -82,7 +85,8 @@ impl NodeHandle {
         room_bytes: u64,
     ) -> Bytes {
         let mut answer = Writer::new();
-        if self.host().size_of(group) <= room_bytes
+        let bytes = self.host().size_of(group);
+        if bytes + bytes / MARGIN_DIVISOR <= room_bytes
             && let Some(removed) = self.remove_from_group(member, group).await
         {
             answer.varint(removed.0);
@@ -94,7 +98,9 @@ impl NodeHandle {
         let replica = self.host().status().group(group)?;
         let mut others = replica.with_status(|status| status.group.membership.voters.clone());
         others.remove(&member);
-        let others_work = others.iter().all(|voter| self.is_able(*voter));
+        let backlogs = replica.backlogs();
+        let is_behind = |voter: StoreId| backlogs.iter().any(|(store, _)| *store == voter);
+        let others_work = others.iter().all(|voter| self.is_able(*voter) && !is_behind(*voter));
         let leads = replica.leader() == Some(self.store());
         if !leads || !others_work || others.len() < OTHER_VOTERS_MIN {
             return None;

@@ -145,6 +145,7 @@ impl NodeHandle {
             let mut state = pins.own.remove(&group);
             if state.is_none() && !is_pinned_in_pause(service) {
                 state = self.pin_with_retries(group).await;
+                pins.is_one_moment = false;
             }
             let data = contents.data_groups[&group].iter().filter(|_| state.is_some());
             let data = data.map(|it| (*it, pins.placed.remove(it))).collect();

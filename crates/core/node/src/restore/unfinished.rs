@@ -60,6 +60,7 @@ impl FirstMember {
     pub fn unfinished(&self) -> Result<Option<RestoredCluster>, RestoreError> {
         let root = &self.data_directory;
         if is_restoring(root)
+            && root.join(MARKER_FILE).exists() == self.awaits_files
             && let Some(identity) = self.identity()?
             && let Some(record) = identity.bootstrap
             && record.restored_from == Some(self.restored_from)

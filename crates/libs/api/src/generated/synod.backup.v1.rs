@@ -1783,6 +1783,9 @@ pub struct BackupProgress {
     pub inventories: ::prost::alloc::vec::Vec<GroupInventory>,
     #[prost(message, optional, tag = "29")]
     pub rehearsal: ::core::option::Option<Rehearsal>,
+    /// The members at the time of the newest complete point, or else of the first point.
+    #[prost(fixed64, repeated, tag = "30")]
+    pub members: ::prost::alloc::vec::Vec<u64>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct GroupRevision {

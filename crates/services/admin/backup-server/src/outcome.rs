@@ -31,6 +31,9 @@ impl Outcome<'_> {
         progress.written_bytes = self.written_bytes;
         progress.duration_ms = self.duration_ms;
         progress.is_provisional = written.is_provisional;
+        if written.is_complete() || progress.members.is_empty() {
+            progress.members.clone_from(&written.members);
+        }
         if written.is_complete() {
             note_complete(written, progress);
         }

@@ -39,7 +39,14 @@ pub(crate) struct Attempt<'a> {
     /// Whether it goes on without the files that it cannot copy in time.
     pub(crate) may_be_provisional: bool,
     pub(crate) takes_inventory: bool,
+    /// [`synod_api::synod::backup::v1::BackupProgress::members`].
+    pub(crate) earlier_members: &'a [u64],
+    /// Those of the last point, if this runner has written it.
+    pub(crate) last_members: Option<&'a [u64]>,
 }
+
+/// A group can lose acknowledged writes, and go on under its id, only once so many of its hosts were removed from the cluster.
+const REMOVALS_BEFORE_RECOVERY: usize = 2;
 
 /// A point that counts.
 pub(crate) struct Written {
@@ -52,6 +59,7 @@ pub(crate) struct Written {
     /// Whether the next point must go on with the first copy of the files.
     pub(crate) is_provisional: bool,
     pub(crate) is_one_moment: bool,
+    pub(crate) members: Vec<u64>,
     /// Of the groups of services.
     pub(crate) revisions: Vec<GroupRevision>,
     pub(crate) inventories: Option<Vec<GroupInventory>>,
@@ -69,6 +77,7 @@ struct Saver<'a> {
     manifest: Manifest,
     lack: Option<String>,
     is_provisional: bool,
+    members: Vec<u64>,
 }
 
 impl<'a> Attempt<'a> {
@@ -91,7 +100,9 @@ impl<'a> Attempt<'a> {
             is_one_moment,
             ..Manifest::default()
         };
-        let mut saver = Saver { attempt: self, manifest, point, lack: None, is_provisional: false };
+        let members = backups.meta.members().into_iter().map(|member| member.id).collect();
+        let mut saver =
+            Saver { attempt: self, manifest, point, lack: None, is_provisional: false, members };
         let secrets = saver.accounts(&accounts)?;
         let keys = saver.group(GroupId::DEFAULT, "the keys", Some(Box::new(keys)))?;
         saver.manifest.parts.push(keys.map_err(BackupError::Source)?);
@@ -102,7 +113,7 @@ impl<'a> Attempt<'a> {
         others.into_iter().try_for_each(|(pinned, (_, group))| saver.service(pinned, *group))?;
         files.into_iter().try_for_each(|(pinned, _)| saver.files(pinned))?;
         let lacks_key = saver.secrets(secrets)?;
-        let Saver { mut point, mut manifest, lack, is_provisional, .. } = saver;
+        let Saver { mut point, mut manifest, lack, is_provisional, members, .. } = saver;
         // It may have older states of some groups.
         manifest.is_one_moment &= lack.is_none();
         point.await_chunks()?;
@@ -117,6 +128,7 @@ impl<'a> Attempt<'a> {
             lacks_key,
             is_provisional,
             is_one_moment: manifest.is_one_moment,
+            members,
             revisions: revisions_of_services(&manifest),
             inventories: point.inventories.take().map(listed),
             name: point.finish(manifest)?,
@@ -202,11 +214,23 @@ impl Saver<'_> {
         self.point.accounts(GroupId::META.0, secrets).map(|()| missing.is_some())
     }
 
+    /// Builds on no earlier state of a group that an operator may have recovered from one lagging replica since.
+    fn reread_if_recovered(&mut self, group: GroupId) {
+        let removed =
+            self.attempt.earlier_members.iter().filter(|member| !self.members.contains(member));
+        let was_reread =
+            self.attempt.last_members == Some(&self.members) && !self.point.was_stale(group.0);
+        if removed.count() >= REMOVALS_BEFORE_RECOVERY && !was_reread {
+            self.point.reread(group.0);
+        }
+    }
+
     fn key_space(
         &mut self,
         PinnedKeySpace { settings, accounts, state }: PinnedKeySpace,
     ) -> Result<(), BackupError> {
         let KeySpaceSettings { name, group, port, quota_bytes } = settings;
+        self.reread_if_recovered(group);
         match self.group(group, &format!("the key space {name}"), state)? {
             Ok(part) => self.manifest.parts.push(Part {
                 key_space: Some(KeySpace { name, port, quota_bytes: quota_bytes.unwrap_or(0) }),
@@ -234,6 +258,7 @@ impl Saver<'_> {
             missing: Vec::new(),
         };
         for (group, state) in data {
+            self.reread_if_recovered(group);
             match self.group(
                 group,
                 &format!("the {} in group {}", saved.nouns().1, group.0),

@@ -132,6 +132,7 @@ impl ScheduledBackups {
             } = records.progress;
             if place(&records.schedule) != place(&schedule) {
                 records.progress = BackupProgress {
+                    members: std::mem::take(&mut records.progress.members),
                     term,
                     sequence,
                     sequence_ms,

@@ -144,6 +144,8 @@ struct Runner {
     attempted_ms: u64,
     /// The attempts in a row that another member might not have failed: the store took nothing, or a master key was missing.
     local_failures: u32,
+    /// The members at the time of this runner's last point.
+    last_members: Option<Vec<u64>>,
     /// Since when a part of the cluster cannot be read.
     unreadable_since: Option<Instant>,
     /// The maintenance under way, and when the last one began.
@@ -260,9 +262,12 @@ impl Runner {
                 .is_some_and(|it| it.elapsed() >= INCOMPLETE_AFTER),
             may_be_provisional: records.progress.point.is_empty(),
             takes_inventory: records.progress.wants_inventory,
+            earlier_members: &records.progress.members,
+            last_members: self.last_members.as_deref(),
         };
         let written = attempt.write(chain)?;
         chain.confirm_newest(written.name)?;
+        self.last_members = Some(written.members.clone());
         Ok(written)
     }
 
@@ -330,7 +335,6 @@ impl Runner {
             let _ = self.contest(member);
         }
         if found.is_outdated {
-            self.maintenance_ms = 0;
             return Ok(());
         }
         self.target.iter_mut().for_each(|(_, chain)| chain.repair(&found));

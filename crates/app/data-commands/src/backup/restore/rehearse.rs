@@ -21,7 +21,7 @@ use synod_cli::problem::Problem;
 use synod_cli::process::create_private_files;
 use synod_mvcc::Inventory;
 use synod_node::{Inventories, reserves_of_node};
-use synod_storage::Space;
+use synod_storage::{DirectoryLock, Space};
 
 /// Notes for the help.
 pub(in crate::backup) const HELP: &str = "\
@@ -110,11 +110,17 @@ impl Rehearse {
 }
 
 /// The directory of a rehearsal. Everything that is written to it is deleted when this is dropped.
-struct Scratch(PathBuf);
+struct Scratch {
+    path: PathBuf,
+    _lock: DirectoryLock,
+}
 
 impl Scratch {
-    /// The name of the folder inside the operator's directory. One that a killed rehearsal has left is replaced.
+    /// The name of the folder inside the operator's directory.
     const NAME: &str = "synod-rehearsal";
+
+    /// The folder in that one for all but the lock. What a killed rehearsal has left there is deleted.
+    const RESTORED: &str = "restored";
 
     fn create(directory: &Path) -> Result<Self, Problem> {
         let unusable =
@@ -130,20 +136,20 @@ impl Scratch {
             }
         }
         let path = directory.join(Self::NAME);
-        if path.exists() {
-            let _lock = synod_storage::DirectoryLock::acquire(&path).map_err(|error| {
-                Problem::Refused(format!("another rehearsal is running: {error}"))
-            })?;
-            std::fs::remove_dir_all(&path).map_err(unusable)?;
+        std::fs::create_dir_all(&path).map_err(unusable)?;
+        let _lock = DirectoryLock::acquire(&path)
+            .map_err(|error| Problem::Refused(format!("another rehearsal is running: {error}")))?;
+        let leftovers = path.join(Self::RESTORED);
+        if leftovers.exists() {
+            std::fs::remove_dir_all(leftovers).map_err(unusable)?;
         }
-        std::fs::create_dir(&path).map_err(unusable)?;
-        Ok(Self(path))
+        Ok(Self { path, _lock })
     }
 
     /// Returns the free space that must remain, so that a node on the same disk refuses nothing.
     fn check_room(&self, size: RestoreSize) -> Result<u64, Problem> {
-        let space = Space::of(&self.0).map_err(|error| {
-            Problem::Refused(format!("cannot measure {}: {error}", self.0.display()))
+        let space = Space::of(&self.path).map_err(|error| {
+            Problem::Refused(format!("cannot measure {}: {error}", self.path.display()))
         })?;
         let reserve_bytes = reserves_of_node(space, size.largest_group_bytes)
             .max(synod_files_server::limits::default_reserve_bytes(space));
@@ -153,7 +159,7 @@ impl Scratch {
             return Err(Problem::Refused(format!(
                 "the disk of {} has {} MiB free. The rehearsal needs {} MiB, above the {} MiB that a node on that \
                  disk would reserve: choose another --data-dir",
-                self.0.display(),
+                self.path.display(),
                 space.free_bytes >> 20,
                 needed_bytes.div_ceil(1 << 20),
                 reserve_bytes >> 20
@@ -168,15 +174,15 @@ impl Scratch {
         reserve_bytes: u64,
         services: &[&'static Service],
     ) -> Result<BTreeMap<u64, Inventory>, Problem> {
-        let _lock = synod_storage::DirectoryLock::acquire(&self.0)
-            .map_err(|error| Problem::Refused(format!("another rehearsal is running: {error}")))?;
+        let restored = self.path.join(Self::RESTORED);
         let command = Restore::augment_args(clap::Command::new("restore"));
         let without_flags = Restore::from_arg_matches(&command.get_matches_from(["restore", "."]));
         let mut restore = without_flags.expect("only the source is required");
-        restore.data_dir = Some(self.0.join("data"));
+        restore.data_dir = Some(restored.join("data"));
         let secrets = Secrets::of(backup)?;
         if let Some(keys) = secrets.files_keys() {
-            write_files_keys(restore.files_key_file.insert(self.0.join("files.key")), keys)?.keep();
+            write_files_keys(restore.files_key_file.insert(restored.join("files.key")), keys)?
+                .keep();
         }
         let inventories = Inventories::default();
         let (mut member, _) = restore.first_member()?;
@@ -196,10 +202,10 @@ impl Scratch {
 
 impl Drop for Scratch {
     fn drop(&mut self) {
-        if let Err(error) = std::fs::remove_dir_all(&self.0) {
+        if let Err(error) = std::fs::remove_dir_all(&self.path) {
             eprintln!(
                 "WARNING: cannot delete {}, which has the cluster's data: {error}",
-                self.0.display()
+                self.path.display()
             );
         }
     }

@@ -14,7 +14,7 @@ use crate::handle::NodeHandle;
 use crate::key_spaces::questions::Question;
 use crate::limits::{
     ANSWER_TIMEOUT, BARRIER_ATTEMPTS_MAX, BARRIER_GAP, BARRIER_ROUNDS, BARRIER_SETUP_TIMEOUT,
-    BARRIER_TIME_MAX, BARRIER_TIME_MIN, QUESTION_BYTES_MAX,
+    BARRIER_TIME_MAX, BARRIER_TIME_MIN, PIN_OWN_TIMEOUT, QUESTION_BYTES_MAX,
 };
 use crate::message::{receive, send};
 use bytes::Bytes;
@@ -39,6 +39,14 @@ impl Pins {
         let positions = self.positions();
         positions.values().all(Option::is_some) && positions == earlier.positions()
     }
+}
+
+/// Where the rounds pin each group.
+struct Sources {
+    /// The groups that every member hosts.
+    everywhere: Vec<GroupId>,
+    here: Vec<GroupId>,
+    elsewhere: BTreeSet<GroupId>,
 }
 
 /// The barriers of all members that respond. They are lifted when this is dropped.
@@ -81,19 +89,25 @@ impl Drop for Barriers<'_> {
 impl NodeHandle {
     /// Returns `None` if a group cannot be read, or no attempt has succeeded.
     pub(super) async fn pin_one_moment(&self, contents: &Contents) -> Option<Pins> {
+        let sources = self.choose_sources(contents).await;
         // An idle cluster needs no barrier.
-        let first = self.pin_round(contents).await?;
+        let first = self.pin_round(&sources).await?;
         let began = Instant::now();
-        let second = self.pin_round(contents).await?;
+        let second = self.pin_round(&sources).await?;
+        let round_time = began.elapsed();
         if second.is_same_as(&first) {
             return Some(second);
         }
+        if 2 * round_time > BARRIER_TIME_MAX {
+            // Writes would wait in vain.
+            return None;
+        }
 
-        let mut time = BARRIER_TIME_MIN.max(BARRIER_ROUNDS * began.elapsed());
+        let mut time = BARRIER_TIME_MIN.max(BARRIER_ROUNDS * round_time);
         for _ in 0..BARRIER_ATTEMPTS_MAX {
             time = time.min(BARRIER_TIME_MAX);
             let barriers = Barriers::raise(self, time).await;
-            if let Ok(found) = timeout(time, self.pin_until_unchanged(contents)).await {
+            if let Ok(found) = timeout(time, self.pin_until_unchanged(&sources)).await {
                 return found;
             }
             drop(barriers);
@@ -103,11 +117,22 @@ impl NodeHandle {
         None
     }
 
+    /// Finds out once which of this node's replicas lag, so that no round waits for them.
+    async fn choose_sources(&self, contents: &Contents) -> Sources {
+        let data = contents.data_groups.values().flatten().copied();
+        let mut elsewhere: BTreeSet<GroupId> = contents.key_spaces().chain(data).collect();
+        let current = self.pin_own_within(elsewhere.clone(), PIN_OWN_TIMEOUT).await;
+        elsewhere.retain(|group| !current.contains_key(group));
+        let mut everywhere = vec![GroupId::META, GroupId::DEFAULT];
+        everywhere.extend(contents.services.iter().map(|(_, group)| *group));
+        Sources { everywhere, here: current.into_keys().collect(), elsewhere }
+    }
+
     /// The first rounds differ by the entries that were on their way when the barriers rose.
-    async fn pin_until_unchanged(&self, contents: &Contents) -> Option<Pins> {
-        let mut earlier = self.pin_round(contents).await?;
+    async fn pin_until_unchanged(&self, sources: &Sources) -> Option<Pins> {
+        let mut earlier = self.pin_round(sources).await?;
         loop {
-            let pins = self.pin_round(contents).await?;
+            let pins = self.pin_round(sources).await?;
             if pins.is_same_as(&earlier) {
                 return Some(pins);
             }
@@ -116,14 +141,16 @@ impl NodeHandle {
     }
 
     /// Returns `None` unless it has every group.
-    async fn pin_round(&self, contents: &Contents) -> Option<Pins> {
-        let data = contents.data_groups.values().flatten().copied();
-        let placed_groups: BTreeSet<GroupId> = contents.key_spaces().chain(data).collect();
-        let mut own_groups = vec![GroupId::META, GroupId::DEFAULT];
-        own_groups.extend(contents.services.iter().map(|(_, group)| *group));
-        let count = own_groups.len() + placed_groups.len();
-        let (own, placed) =
-            tokio::join!(self.pin_own(own_groups), self.pin_anywhere(placed_groups));
+    async fn pin_round(&self, sources: &Sources) -> Option<Pins> {
+        let (own, here, mut placed) = tokio::join!(
+            self.pin_own(sources.everywhere.clone()),
+            self.pin_own(sources.here.clone()),
+            self.pin_elsewhere(sources.elsewhere.clone())
+        );
+        for (group, state) in here {
+            placed.insert(group, Box::new(state));
+        }
+        let count = sources.everywhere.len() + sources.here.len() + sources.elsewhere.len();
         (own.len() + placed.len() == count).then_some(Pins { own, placed, is_one_moment: true })
     }
 
