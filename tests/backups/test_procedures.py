@@ -2,6 +2,7 @@
 
 import dataclasses
 import json
+import os
 import pathlib
 import shutil
 import time
@@ -18,7 +19,7 @@ from tests.files.buckets import Bucket
 from tests.files.clients import program
 from tests.harness import cargo
 from tests.harness.checks import eventually, wait_for
-from tests.harness.cluster import CLIENT_PORT, OWN_MOUNTS, REFUSED, Cluster
+from tests.harness.cluster import CLIENT_PORT, OWN_MOUNTS, REFUSED, ROOT_USER, Cluster
 from tests.harness.processes import output_of
 from tests.harness.run import Run
 from tests.sagas.api import Coordinator, saga
@@ -60,6 +61,29 @@ def test_all_machines_are_reverted(run: Run) -> None:
         assert cluster.run("consume", "newest", "--to-end").split() == ["first", "real1", "real2", "real3"]
         assert cluster.run("consume", "undone", "--to-end").split() == ["first", "undone1", "undone2"]
         await_findings(cluster)
+
+
+def test_key_space_is_recovered(run: Run) -> None:
+    """Its last replica lacks a write that a backup has, and gives that revision to another one."""
+    with plain_store(run.directory) as server, run.etcd_cluster(size=5) as cluster:
+        cluster.run("keyspace", "create", "orders", "--port=24001")
+        last, *lost = [replica["member"] for replica in cluster.read("keyspace", "list")[0]["replicas"]]
+        eventually(lambda: cluster.run("get", "order", "--count-only", port=24001, at=last))
+        cluster.kill(last)
+        eventually(lambda: cluster.run("put", "order", "undone", port=24001))
+        server.store.schedule(cluster, "--every=1h")
+        cluster.kill(*lost)
+        cluster.start(last)
+        for name in lost:
+            cluster.remove(name)
+        cluster.stop(last)
+        cluster.run("recover", f"--data-dir={last}", "--keyspace=orders", "--confirm")
+        cluster.start(last)
+        for key in ("order", *map(str, range(9))):
+            eventually(lambda: cluster.run("put", key, "real", port=24001))
+        back_up(cluster)
+        cluster.run("backup", "restore", *server.store.words(), "--from-keyspace=orders", "--prefix=order")
+        assert cluster.run("get", "order") == "real\n"
 
 
 def test_a_clone_writes_to_the_store(run: Run) -> None:
@@ -147,6 +171,10 @@ def test_restored_cluster_calls_no_service_unasked(run: Run) -> None:
         api = Coordinator(base_url(cluster, "n1", "https"), cluster.tls, cluster.run("saga", "token", "root").strip())
         eventually(lambda: api.expect(200, "submit", saga("open", service.url, "fail", retry_interval=1)))
         server.store.schedule(cluster)
+        (cluster.directory / "n1-config" / "root-password").write_text(ROOT_USER[1])
+        with_profile = {**os.environ, "SYNOD_CONFIG_DIR": "n1-config"}
+        output_of([run.synod, "backup", "rehearse", *server.store.words(), "--data-dir=spare"], with_profile,
+                  cwd=cluster.directory)
         destroy(cluster)
         shutil.rmtree(cluster.directory / "n1-config")
         service.repaired.set()

@@ -1,6 +1,7 @@
 """Large backups, and stores that are distant, unreliable or simple."""
 
 import concurrent.futures
+import dataclasses
 import subprocess
 import time
 
@@ -44,6 +45,23 @@ def test_restore_is_killed(run: Run) -> None:
         assert not list(cluster.directory.glob("n1/RESTORING*"))
         cluster.start("n1")
         eventually(lambda: data.check(cluster))
+
+
+def test_restore_keeps_to_its_backup(run: Run) -> None:
+    """The original still runs, and makes a newer one before the command is repeated."""
+    with plain_store(run.directory) as server, run.cluster(size=1, user=None) as cluster:
+        cluster.gateway("n1").store(f"{BUCKET}/large", Content("large", 100 * MIB))
+        first = server.store.schedule(cluster, "--every=1h")["backup"]
+        wait_for("the first maintenance has ended", lambda: status(cluster)["pruned"])
+        (run.directory / "spare").mkdir()
+        spare = dataclasses.replace(cluster, directory=run.directory / "spare")
+        server.sent_bytes = 0
+        server.latency_seconds = 0.2
+        assert not real_size.restore(spare, server, killed_at_bytes=MIB).is_complete
+        newer = back_up(cluster)["backup"]
+        ended = spare.attempt("backup", "restore", *server.store.words(), "--data-dir=n1", f"--backup={newer}")
+        assert ended.returncode == REFUSED and f"--backup {first}" in ended.stderr, ended
+        assert first in real_size.restore(spare, server).notes.splitlines()[-1]
 
 
 def test_restore_waits_for_the_store(run: Run) -> None:

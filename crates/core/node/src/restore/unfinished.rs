@@ -111,6 +111,13 @@ impl FirstMember {
         Ok(downloads)
     }
 
+    /// The folder for downloads that an interrupted restore has left in a directory, unless its backup is damaged.
+    #[must_use]
+    pub fn resumable_downloads(directory: &Path) -> Option<PathBuf> {
+        let downloads = directory.join(DOWNLOADS_DIRECTORY);
+        (downloads.exists() && !downloads.join(DAMAGED_FILE).exists()).then_some(downloads)
+    }
+
     /// Lets the restore of another backup replace this one, which has met damage.
     pub fn note_damaged_backup(&self) {
         // Without it, the operator has to delete the directory.

@@ -51,7 +51,7 @@ impl ScheduledBackups {
             "backup-damaged",
             progress.damaged_objects > 0,
             format!("have damaged or missing objects: {}", progress.damaged_objects),
-            "New backups have that data again. `synod backup verify` names the older ones that lack it. Check the store, and that no rule expires its objects.",
+            "The next backup stores that data again. `synod backup verify` names the older ones that lack it. Check the store, and that no rule expires its objects.",
         );
         let since_ms = progress.not_one_moment_since_ms;
         let lasted_ms = if since_ms == 0 { 0 } else { progress.point_ms.saturating_sub(since_ms) };

@@ -40,6 +40,7 @@ impl Restore {
                 &urls,
             ));
         }
+        self.choose_interrupted_backup(&member.data_directory);
         let backup = self.choose(None, BackupDirectory::newest_cluster).await?;
         let secrets = Secrets::of(&backup)?;
         let saved = saved_setup(&backup, &secrets)?

@@ -4,7 +4,9 @@ use super::files::Verified;
 use super::progress::ProgressLines;
 use super::secrets::Secrets;
 use super::{Restore, Restored, accounts, files_offline, not_restored, state, warn_of_lost_keys};
+use crate::backup::location::Location;
 use bytes::Bytes;
+use std::path::Path;
 use synod_backup::{Backup, BackupError, Manifest};
 use synod_catalog::{Copies, Inherited, Service};
 use synod_cli::problem::Problem;
@@ -14,7 +16,46 @@ use synod_node::{ClusterId, FirstMember, RestoreError};
 /// The free space that downloads leave for the restored data, in bytes, unless the caller wants more.
 pub(super) const DOWNLOADS_RESERVE_BYTES: u64 = 256 << 20;
 
+/// The file among the downloads that has the name of their backup.
+const BACKUP_NAME_FILE: &str = "backup";
+
+/// The backup whose restore into a directory was interrupted, unless it was found damaged.
+fn interrupted_backup(directory: &Path) -> Option<String> {
+    let downloads = FirstMember::resumable_downloads(directory)?;
+    std::fs::read_to_string(downloads.join(BACKUP_NAME_FILE)).ok().filter(|name| !name.is_empty())
+}
+
+fn refuse_other_backup(backup: &Backup, directory: &Path) -> Result<(), Problem> {
+    match interrupted_backup(directory).filter(|name| name != backup.name()) {
+        None => Ok(()),
+        Some(name) => Err(Problem::Refused(format!(
+            "{} has an interrupted restore of the backup {name}, not of {}. Continue it with --backup {name}, or \
+             delete the directory",
+            directory.display(),
+            backup.name()
+        ))),
+    }
+}
+
 impl Restore {
+    /// Keeps to the backup of an interrupted restore, although the store may have newer ones by now. `plain_directory` is the
+    /// data directory unless the machine is set up.
+    pub(super) fn choose_interrupted_backup(&mut self, plain_directory: &Path) {
+        let is_chosen = self.backup.is_some() || self.at.is_some() || self.from_cluster.is_some();
+        if is_chosen || !matches!(self.source, Location::Store(_)) {
+            return;
+        }
+        self.backup = interrupted_backup(plain_directory).or_else(|| {
+            let machine = self.machine.resolve(self.name.clone(), self.data_dir.clone()).ok()?;
+            interrupted_backup(machine.data_directory())
+        });
+        if let Some(name) = &self.backup {
+            eprintln!(
+                "continuing the restore of {name}. For another backup, delete the data directory"
+            );
+        }
+    }
+
     /// Downloads leave `reserve_bytes` of the disk free.
     pub(super) async fn fill_directory(
         &self,
@@ -26,6 +67,7 @@ impl Restore {
         self.describe_member(backup, secrets, member)?;
         let key_spaces = self.key_spaces(backup)?;
         let saved_services = self.services(backup, services)?;
+        refuse_other_backup(backup, &member.data_directory)?;
         let unfinished = member.unfinished().map_err(not_restored)?;
         let skips = [self.skip_damaged_files, self.skip_encrypted_files];
         let files = match member.awaits_files {
@@ -36,10 +78,14 @@ impl Restore {
         };
 
         if backup.is_in_store() {
-            backup.cache_in(&member.begin_downloads().map_err(not_restored)?, reserve_bytes);
+            let downloads = member.begin_downloads().map_err(not_restored)?;
+            // Without the note, the operator has to name the backup to continue.
+            let _ = std::fs::write(downloads.join(BACKUP_NAME_FILE), backup.name());
+            backup.cache_in(&downloads, reserve_bytes);
         }
         let size = backup.restore_size().map_err(|error| interrupted(&error))?.unwrap_or_default();
         let groups_bytes = if unfinished.is_some() { 0 } else { size.groups_bytes };
+        let further = if unfinished.is_some() { "further " } else { "" };
         let files_bytes = if files.is_some() { size.files_bytes } else { 0 };
         let _progress = ProgressLines::start(backup, groups_bytes + files_bytes);
 
@@ -64,7 +110,10 @@ impl Restore {
         if let Some((master_keys, verified)) = files {
             let restored =
                 files_offline::restore(member, (verified, master_keys), services).await?;
-            eprintln!("restored {} objects with {} bytes", restored.objects, restored.bytes);
+            eprintln!(
+                "restored {} {further}objects with {} bytes",
+                restored.objects, restored.bytes
+            );
         }
         member.end_downloads().map_err(not_restored)?;
         Ok(Restored { name: backup.name().to_owned(), cluster, exit_code })

@@ -93,6 +93,10 @@ async fn write(
     let (items, reading) = verified.read_after(restore.position());
     let restored = restore.run(items).await;
     let restored = match (reading.error().await, restored) {
+        // A rehearsal is neither continued nor repeated with other flags.
+        (Some(error), _) if member.inventories.is_some() => {
+            return Err(Problem::Refused(error.to_string()));
+        }
         (Some(error @ BackupError::Damaged { .. }), _) => {
             member.note_damaged_backup();
             let advice = describe_damage(&error);

@@ -28,7 +28,7 @@ pub(in crate::backup) const HELP: &str = "\
 The cluster makes a backup, and counts and hashes all its keys, messages and files meanwhile. The
 command restores that backup into the directory, and compares. It opens no port, and calls no service.
 It then deletes the restored data, and tells the cluster the result, for `synod backup status`.
-Exit code 1 if the restored data differs.
+Exit code 1 if the restored data differs, and 5 if the backup is damaged.
 
 Give the store's credentials and the recovery key as you would after a disaster.
 
@@ -42,8 +42,9 @@ pub struct Rehearse {
     #[arg(value_name = "s3://BUCKET/PREFIX", value_parser = Bucket::parse)]
     location: Bucket,
     /// An empty or missing directory on a disk with room for all data
-    #[arg(long, value_name = "DIRECTORY")]
-    data_dir: PathBuf,
+    // A command with a field `data_dir` would not get the client profile.
+    #[arg(long = "data-dir", value_name = "DIRECTORY")]
+    directory: PathBuf,
     #[command(flatten)]
     store: StoreFlags,
 }
@@ -79,7 +80,7 @@ impl Rehearse {
         let key = self.store.needed_key()?;
         let cluster = Cluster::new(global)?;
         create_private_files();
-        let scratch = Scratch::create(&self.data_dir)?;
+        let scratch = Scratch::create(&self.directory)?;
         let progress = schedule::back_up_with_inventory(&cluster, store.location()).await?;
 
         let began = Instant::now();
