@@ -1784,7 +1784,7 @@ pub struct BackupProgress {
     #[prost(message, optional, tag = "29")]
     pub rehearsal: ::core::option::Option<Rehearsal>,
     /// The members at the time of the newest complete point, or else of the first point.
-    #[prost(fixed64, repeated, tag = "30")]
+    #[prost(uint64, repeated, tag = "30")]
     pub members: ::prost::alloc::vec::Vec<u64>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1802,7 +1802,7 @@ pub struct GroupInventory {
     pub group: u64,
     #[prost(uint64, tag = "2")]
     pub records: u64,
-    #[prost(fixed64, tag = "3")]
+    #[prost(uint64, tag = "3")]
     pub digest: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
