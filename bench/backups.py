@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Measures the latency of puts on three nodes of this machine: without backups, during the first, and with later ones.
 
-The store is a fourth node on the same disk and cores. Messages are produced beside the puts. With --throughput, it instead
-measures the puts of 64 clients for one default interval, with and without the default schedule.
+The store is a fourth node on the same disk and cores. Messages are produced beside the puts. With --throughput, it
+instead measures the puts of 64 clients for one default interval, with and without the default schedule.
 """
 
 import argparse
