@@ -4,6 +4,7 @@ import base64
 import concurrent.futures
 import contextlib
 import dataclasses
+import http.client
 import itertools
 import json
 import threading
@@ -55,12 +56,18 @@ class Services:
         try:
             with urllib.request.urlopen(url, body, TIMEOUT_SECONDS) as response:
                 return dict(json.load(response))
-        except OSError as error:
+        except (OSError, http.client.HTTPException) as error:
             raise Failed(f"{call} {key}: {error}") from error
 
     def keys(self, name: str, port: int) -> Link:
         return Link(name, lambda chain, number: self.call(port, "put", f"{chain}/{number}"),
                     lambda chain, number: self.call(port, "range", f"{chain}/{number}").get("kvs"))
+
+    def put_item(self, chain: str, number: int) -> None:
+        try:
+            dynamo(self.cluster, self.node()).put("chains", item(name=f"{chain}{number}"))
+        except (OSError, http.client.HTTPException) as error:
+            raise Failed(f"putting an item: {error}") from error
 
     def produce(self, chain: str, number: int) -> None:
         with leader(self.cluster.brokers(), chain) as connection:
@@ -90,8 +97,7 @@ class Services:
             self.keys("key", CLIENT_PORT),
             Link("file", lambda chain, number: cluster.gateway(self.node())
                  .request("PUT", f"{BUCKET}/{chain}/{number}", b"bytes").expect(200, "a put"), self.has_file),
-            Link("item",
-                 lambda chain, number: dynamo(cluster, self.node()).put("chains", item(name=f"{chain}{number}")),
+            Link("item", self.put_item,
                  lambda chain, number: dynamo(cluster).get("chains", item(name=f"{chain}{number}"))),
             Link("message", self.produce,
                  lambda chain, number: f"<{number}>" in cluster.run("consume", chain, "--to-end")),
