@@ -21,6 +21,8 @@ PARTITIONS = 48
 # Each adds a share of everything, so the small files and messages of one chunk are far apart by name.
 BACKUPS = 10
 TEMPORARY_MIB = 64
+# They share the syncs of the node.
+UPLOADERS = 8
 
 
 @dataclasses.dataclass
@@ -51,17 +53,20 @@ class Data:
 
     def add_files(self, cluster: Cluster, chance: random.Random) -> None:
         folder = cluster.directory / "files"
-        folder.mkdir()
+        parts = [folder / str(number) for number in range(UPLOADERS)]
+        for part in parts:
+            part.mkdir(parents=True)
         small = [chance.randrange(6000) for _ in range(self.share(200_000))]
         for number, size in enumerate([self.share(400_000_000)] * 2 + small):
             name = f"{chance.getrandbits(64):016x}"
             content = chance.randbytes(size)
-            (folder / name).write_bytes(content)
+            (parts[number % UPLOADERS] / name).write_bytes(content)
             self.total_bytes += size
             if number < 10:
                 self.samples[name] = hashlib.sha256(content).hexdigest()
-        subprocess.run(cluster.command("files", "put", "-r", "files", f"{BUCKET}/"), cwd=cluster.directory, check=True,
-                       capture_output=True)
+        uploaders = [subprocess.Popen(cluster.command("files", "put", "-r", str(part), f"{BUCKET}/"),
+                                      stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) for part in parts]
+        assert [uploader.wait() for uploader in uploaders] == [0] * UPLOADERS
         shutil.rmtree(folder)
 
     def add_messages(self, cluster: Cluster, chance: random.Random) -> None:
