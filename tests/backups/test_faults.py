@@ -3,6 +3,7 @@
 import dataclasses
 import json
 import os
+import shutil
 import threading
 import urllib.request
 
@@ -86,6 +87,8 @@ def test_damage(run: Run) -> None:
             ends(cluster, REFUSED, name, "restore", *store.words(), "--data-dir=copy")
             left = {it.name for it in cluster.directory.glob("copy/*")}
             assert left <= {"LOCK"} or "RESTORING" in left, left
+            # The next restore would use its intact downloads.
+            shutil.rmtree(cluster.directory / "copy", ignore_errors=True)
             ends(cluster, 1, name, "verify", *store.words())
             store.put(name, whole)
         store.schedule(cluster, "--every=1s", "--verify-every=1s")
