@@ -62,7 +62,7 @@ def test_store_fails(run: Run) -> None:
         cluster.run("backup", "verify", *store.words())
         proxy.before = lambda *_: 0
         ends(cluster, INCOMPLETE, "cannot", "run")
-        proxy.before = lambda method, _: 403 if method == "POST" else None
+        proxy.before = lambda method, _: 403 if method in ("POST", "DELETE") else None
         back_up(cluster)
         await_findings(cluster, "backup-not-pruned")
         proxy.before = None

@@ -68,7 +68,7 @@ def test_key_space_is_recovered(run: Run) -> None:
     with plain_store(run.directory) as server, run.etcd_cluster(size=5) as cluster:
         cluster.run("keyspace", "create", "orders", "--port=24001")
         last, *lost = [replica["member"] for replica in cluster.read("keyspace", "list")[0]["replicas"]]
-        eventually(lambda: cluster.run("get", "order", "--count-only", port=24001, at=last))
+        eventually(lambda: cluster.run("get", "order", "--count", port=24001, at=last))
         cluster.kill(last)
         eventually(lambda: cluster.run("put", "order", "undone", port=24001))
         server.store.schedule(cluster, "--every=1h")
