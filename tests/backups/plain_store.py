@@ -22,13 +22,13 @@ class PlainStore(http.server.ThreadingHTTPServer):
 
     request_queue_size = 256
 
-    def __init__(self, directory: pathlib.Path) -> None:
-        super().__init__(("127.0.0.1", 0), Handler)
+    def __init__(self, directory: pathlib.Path, host: str = "127.0.0.1") -> None:
+        super().__init__((host, 0), Handler)
         self.objects = directory / "objects"
         self.objects.mkdir(parents=True)
         (directory / "secret").write_text(KEY.secret)
         (directory / "recovery-key").write_text(RECOVERY_KEY)
-        gateway = Gateway("127.0.0.1", self.server_port, KEY)
+        gateway = Gateway(host, self.server_port, KEY)
         self.store = Store(gateway, gateway.url(), directory)
         self.latency_seconds = 0.0
         # Of the requests that get 503.
@@ -118,8 +118,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 
 @contextlib.contextmanager
-def plain_store(parent: pathlib.Path) -> Iterator[PlainStore]:
-    with PlainStore(parent / "plain-store") as server:
+def plain_store(parent: pathlib.Path, host: str = "127.0.0.1") -> Iterator[PlainStore]:
+    with PlainStore(parent / "plain-store", host) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         try:
             yield server

@@ -1,7 +1,6 @@
 """Every kind of file in a data directory is damaged in turn. The member serves the right data, or stops."""
 
 import pathlib
-import re
 import shutil
 import subprocess
 from collections.abc import Callable
@@ -9,50 +8,18 @@ from collections.abc import Callable
 import pytest
 
 from tests.harness.checks import TIMEOUT_SECONDS, Fatal, eventually, expect, wait_for
-from tests.harness.cluster import BUCKET, Cluster
+from tests.harness.cluster import BUCKET, DAMAGED, REFUSED_BY_CLUSTER, Cluster
+from tests.harness.damage import delete, empty, flip, halve, largest_of_each_kind
 from tests.harness.run import Run
 from tests.harness.s3 import KIB, Content
 
 VICTIM, TEAM_PORT = "n3", 24001
-# The exit codes for damaged data, and for a directory that the cluster no longer recognizes.
-DAMAGED, REFUSED_BY_CLUSTER = 8, 9
 VALUES = {"small": "value", "large": "0123456789" * 10 * KIB}
 OBJECT = Content("object", 100 * KIB)
 MESSAGES = "".join(f"{number:01000}\n" for number in range(300))
 # Those that must be among the damaged ones. Numbers in paths are left out.
 KINDS = {"LOCK", "log/.log", "engine/current", "engine/v", "engine/tables/", "groups//current", "groups//v",
          "groups//tables/", "groups//blobs/", "groups//extents/", "chunks/index/current"}
-
-
-def flip(path: pathlib.Path) -> None:
-    """Flips a bit in the middle of what was written. Zeros fill the rest of some files."""
-    content = bytearray(path.read_bytes())
-    if content:
-        content[len(content.rstrip(b"\0")) // 2] ^= 1
-    path.write_bytes(content)
-
-
-def halve(path: pathlib.Path) -> None:
-    content = path.read_bytes()
-    path.write_bytes(content[:len(content.rstrip(b"\0")) // 2])
-
-
-def empty(path: pathlib.Path) -> None:
-    path.write_bytes(b"")
-
-
-def delete(path: pathlib.Path) -> None:
-    path.unlink()
-
-
-def largest_of_each_kind(directory: pathlib.Path) -> dict[str, pathlib.Path]:
-    """Of an engine's lists, only the newest one is in force."""
-    def rank(path: pathlib.Path) -> int:
-        return path.stat().st_mtime_ns if re.fullmatch(r"v\d+", path.name) else path.stat().st_size
-
-    files = sorted((path.relative_to(directory) for path in directory.rglob("*") if path.is_file()),
-                   key=lambda path: rank(directory / path))
-    return {re.sub(r"[0-9a-f]{16}|\d+", "", str(path)): path for path in files}
 
 
 def store_data(cluster: Cluster) -> None:

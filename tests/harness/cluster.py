@@ -27,7 +27,7 @@ from tests.harness.checks import (
     need,
     wait_for,
 )
-from tests.harness.network import Host, Network
+from tests.harness.network import HOSTS_MAX, Host, Network
 from tests.harness.paths import TESTS
 from tests.harness.s3 import ANY_KEY, MIB, AccessKey, Gateway
 
@@ -46,6 +46,8 @@ SAGAS_ON_LOOPBACK = "--saga-urls=http://127.0.0.1:*"
 FREE_SOON = "--files-keep-deleted=2s"
 # The exit code of a refused client command.
 REFUSED = 5
+# The exit codes of a node: for a failed or full disk, damaged data, and a directory that the cluster does not accept.
+DISK_FAILED, DAMAGED, REFUSED_BY_CLUSTER = 7, 8, 9
 # Lets the tests run on disks with little free space.
 RESERVE_BYTES = 256 * MIB
 # The size of a disk that is meant to fill up.
@@ -114,6 +116,10 @@ class Cluster:
         assert self.network, "the nodes have no hosts of their own"
         return self.network.hosts[int(name.removeprefix("n"))]
 
+    def on_machine(self, name: str) -> contextlib.AbstractContextManager[None]:
+        """The processes that this thread starts meanwhile run on the host of a node, if it has one."""
+        return self.machine(name).entered() if self.network else contextlib.nullcontext()
+
     def set_links(self, name: str, others: Sequence[str], works: bool) -> None:
         """Cuts or repairs both directions between a node and others. Clients reach all nodes."""
         for other in set(others) - {name}:
@@ -180,14 +186,14 @@ class Cluster:
         need("cc")
         subprocess.run(["cc", "-Wall", "-Werror", "-shared", "-fPIC", "-o", self.directory / "shift.so",
                         TESTS / "harness" / "shifted_clock.c", "-ldl"], check=True)
-        for name in (*self.members, "openssl"):
+        for name in (*(f"n{number + 1}" for number in range(HOSTS_MAX)), "openssl"):
             (self.directory / f"{name}.shift").write_bytes(bytes(8))
         self.shift(-60, "openssl")
 
-    def shift(self, days: int, *names: str) -> None:
+    def shift(self, days: float, *names: str) -> None:
         for name in names:
             with open(self.directory / f"{name}.shift", "r+b") as file:
-                file.write(struct.pack("q", days * DAY_SECONDS))
+                file.write(struct.pack("q", round(days * DAY_SECONDS)))
 
     def on_clock(self, name: str) -> list[str]:
         variables = [f"LD_PRELOAD={self.directory}/shift.so", f"CLOCK_SHIFT_FILE={self.directory}/{name}.shift"]
@@ -229,7 +235,7 @@ class Cluster:
         """Starts a node, through `wrapper` if there is one. Later flags replace earlier ones of the same name."""
         flags = {flag.split("=")[0]: flag for flag in (*self.node_flags(name, binary), *more)}.values()
         with (open(self.directory / f"{name}.out", "wb") as out, open(self.directory / f"{name}.log", "ab") as log,
-              self.machine(name).entered() if self.network else contextlib.nullcontext()):
+              self.on_machine(name)):
             self.binaries[name] = binary
             self.processes[name] = subprocess.Popen([*wrapper, *self.on_clock(name), binary, "start", *flags],
                                                     cwd=self.directory, stdout=out, stderr=log)
@@ -248,20 +254,23 @@ class Cluster:
             self.launch(name, self.synod)
         self.await_ready(*names)
 
+    def configure(self, name: str, *words: str) -> Any:
+        """Runs a command that sets a machine up, such as `init`, without starting the node. Returns what it prints."""
+        settings = [f"--set={it}" for it in self.node_flags(name, self.synod) if "--listen-" in it]
+        with self.on_machine(name):
+            return self.read(*words, "--no-start", f"--name={name}", f"--address={self.host(name)}",
+                             f"--data-dir={name}", f"--config-dir={name}-config", "--set=listen-metrics-urls=",
+                             *settings)
+
     def set_up(self, *flags: str) -> None:
         """Forms the cluster with `synod init`, which gets the flags, and `synod join`."""
-        def configure(name: str, *words: str) -> Any:
-            printed = self.read(*words, "--no-start", f"--name={name}", f"--address={self.host(name)}",
-                                f"--data-dir={name}", f"--config-dir={name}-config", "--set=listen-metrics-urls=",
-                                *(f"--set={it}" for it in self.node_flags(name, self.synod) if "--listen-" in it))
-            self.start(name)
-            return printed
-
-        first = configure(self.members[0], "init", *flags)
+        first = self.configure(self.members[0], "init", *flags)
+        self.start(self.members[0])
         self.tls = ssl.create_default_context(cafile=shutil.copy(first["ca_file"], self.directory))
         self.run("user", "passwd", "root", "--new-password-file=root-password", user=("root", first["root_password"]))
         for name in self.members[1:]:
-            configure(name, "join", self.read("member", "invite")["token"])
+            self.configure(name, "join", self.read("member", "invite")["token"])
+            self.start(name)
         self.await_votes()
         wait_for("all nodes have the CAs", lambda: not self.read("ca", "status")["waiting_for"])
 

@@ -18,6 +18,8 @@ from tests.harness.processes import Command
 # Private addresses, which exist only in the namespaces.
 NETWORK = "10.213.7"
 HOSTS_MAX = 12
+# Of the thread that has created a `Network`.
+CLIENTS_ADDRESS = f"{NETWORK}.100"
 # From sched.h. `os.unshare` and `os.setns` need Python 3.12.
 CLONE_NEWNET = 0x40000000
 LIBC = ctypes.CDLL(None, use_errno=True)
@@ -64,12 +66,14 @@ class Host:
 
     def __init__(self, number: int) -> None:
         self.address = f"{NETWORK}.{100 + number}"
+        # The switch's end of its link.
+        self.port = f"port{number}"
         with returning():
             isolate()
             self.namespace = open(OWN_NAMESPACE)
         self.path = f"/proc/{os.getpid()}/fd/{self.namespace.fileno()}"
-        ip(f"link add port{number} type veth peer name eth0 netns {self.path}")
-        ip(f"link set port{number} master switch up")
+        ip(f"link add {self.port} type veth peer name eth0 netns {self.path}")
+        ip(f"link set {self.port} master switch up")
         with self.entered():
             ip(f"address add {self.address}/24 dev eth0")
             ip("link set eth0 up")
@@ -96,6 +100,6 @@ class Network:
     def __init__(self) -> None:
         isolate()
         ip("link add switch address 02:00:00:00:00:02 type bridge")
-        ip(f"address add {NETWORK}.100/24 dev switch")
+        ip(f"address add {CLIENTS_ADDRESS}/24 dev switch")
         ip("link set switch up")
         self.hosts = {number: Host(number) for number in range(1, HOSTS_MAX + 1)}

@@ -13,17 +13,18 @@ from tests.harness.checks import eventually, expect
 
 # Stands for the status of a request without a response.
 NO_RESPONSE = 0
+RESPONSE_SECONDS = 30
 
 
 def send(url: str, body: Any = None, headers: dict[str, str] | None = None,
-         tls: ssl.SSLContext | None = None) -> tuple[int, str]:
+         tls: ssl.SSLContext | None = None, seconds: float = RESPONSE_SECONDS) -> tuple[int, str]:
     """Posts a body, which is sent as JSON unless it is bytes; without one, gets."""
     data = body if body is None or isinstance(body, bytes) else json.dumps(body).encode()
     opener = urllib.request.OpenerDirector()
     for handler in (urllib.request.HTTPHandler(), *([urllib.request.HTTPSHandler(context=tls)] if tls else [])):
         opener.add_handler(handler)
     try:
-        with opener.open(urllib.request.Request(url, data, headers or {}), timeout=30) as response:
+        with opener.open(urllib.request.Request(url, data, headers or {}), timeout=seconds) as response:
             return response.status, response.read().decode()
     except (OSError, http.client.HTTPException) as error:
         return NO_RESPONSE, str(error)
@@ -39,11 +40,12 @@ class Coordinator:
     base: str
     tls: ssl.SSLContext | None = None
     token: str = ""
+    seconds: float = RESPONSE_SECONDS
 
     def send(self, operation: str, body: Any = None, **headers: str) -> tuple[int, str]:
         if self.token:
             headers["Authorization"] = f"Basic {base64.b64encode(self.token.encode()).decode()}"
-        return send(f"{self.base}/{operation}", body, headers, self.tls)
+        return send(f"{self.base}/{operation}", body, headers, self.tls, self.seconds)
 
     def expect(self, status: int, operation: str, body: Any = None, text: str = "", **headers: str) -> str:
         found = self.send(operation, body, **headers)

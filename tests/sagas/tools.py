@@ -113,9 +113,9 @@ class Service(http.server.ThreadingHTTPServer):
                  "later": (425, ""), "busy": (425, ""), "redirect": (307, "")}
     request_queue_size = 256
 
-    def __init__(self) -> None:
-        super().__init__(("127.0.0.1", 0), Handler)
-        self.url = f"http://127.0.0.1:{self.server_port}"
+    def __init__(self, host: str = "127.0.0.1") -> None:
+        super().__init__((host, 0), Handler)
+        self.url = f"http://{host}:{self.server_port}"
         self.calls: dict[str, list[Call]] = {}
         # Once it is set, every call succeeds.
         self.repaired = threading.Event()

@@ -5,6 +5,7 @@ import dataclasses
 import enum
 import http.client
 import json
+import ssl
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
@@ -93,8 +94,10 @@ def outcome_of(result: Any) -> Outcome:
 class Connection:
     """One connection to a port of a node, which is opened when it is needed."""
 
-    def __init__(self, host: str, port: int, seconds: float = RESPONSE_SECONDS, token: str = "") -> None:
-        self.http = http.client.HTTPConnection(host, port, timeout=seconds)
+    def __init__(self, host: str, port: int, seconds: float = RESPONSE_SECONDS, token: str = "",
+                 tls: ssl.SSLContext | None = None) -> None:
+        self.http = (http.client.HTTPSConnection(host, port, timeout=seconds, context=tls) if tls
+                     else http.client.HTTPConnection(host, port, timeout=seconds))
         self.headers = {"Authorization": token} if token else {}
 
     def exchange(self, method: str, path: str, body: bytes | None = None) -> tuple[int, str | None, bytes]:
