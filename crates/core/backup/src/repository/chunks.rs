@@ -123,9 +123,9 @@ impl Folder {
         }
         let response = response.unwrap_or_else(|| self.get(chunk));
         let sealed = response.wait()?.ok_or_else(|| self.note_damage(chunk, &"it is missing"))?;
-        let content = self.key.open(&self.object_of(chunk.sha256()), sealed.into()).ok();
-        let content = content.filter(|it| it.len() as u64 == chunk.length());
-        content.map(Bytes::from).ok_or_else(|| self.note_damage(chunk, &"its bytes were changed"))
+        let name = self.object_of(chunk.sha256());
+        let content = self.key.open_exact(&name, sealed.into(), chunk.length() as usize);
+        content.map(Bytes::from).map_err(|_| self.note_damage(chunk, &"its bytes were changed"))
     }
 
     /// Decrypts an object that no other one vouches for.

@@ -93,6 +93,23 @@ impl RecoveryKey {
     }
 
     pub(super) fn open(&self, name: &str, mut sealed: Vec<u8>) -> Result<Vec<u8>, Unreadable> {
+        zstd::decode_all(self.decrypt(name, &mut sealed)?).map_err(|_| Unreadable::Changed)
+    }
+
+    /// Opens an object whose content must have a known length. That saves the decoder's window and the copies of a growing
+    /// buffer, which together are larger than the content.
+    pub(super) fn open_exact(
+        &self,
+        name: &str,
+        mut sealed: Vec<u8>,
+        length: usize,
+    ) -> Result<Vec<u8>, Unreadable> {
+        let content = zstd::bulk::decompress(self.decrypt(name, &mut sealed)?, length).ok();
+        content.filter(|content| content.len() == length).ok_or(Unreadable::Changed)
+    }
+
+    /// Decrypts in place, and returns the compressed content.
+    fn decrypt<'a>(&self, name: &str, sealed: &'a mut [u8]) -> Result<&'a [u8], Unreadable> {
         let (header, body) =
             sealed.split_at_mut_checked(HEADER_BYTES).ok_or(Unreadable::Changed)?;
         let id = u64::from_be_bytes(*header[1..].first_chunk().expect("the header is longer"));
@@ -105,13 +122,21 @@ impl RecoveryKey {
         let (key, nonce) = self.cipher(header);
         let body =
             key.open_in_place(nonce, Aad::from(name), body).map_err(|_| Unreadable::Changed)?;
-        zstd::decode_all(&*body).map_err(|_| Unreadable::Changed)
+        Ok(body)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_object_of_another_length_than_expected_does_not_open() {
+        let key = RecoveryKey([1; 32]);
+        let open = |length| key.open_exact("a", key.seal("a", b"content"), length);
+        assert_eq!(open(7).unwrap(), b"content");
+        assert_eq!([open(6), open(8)], [Err(Unreadable::Changed), Err(Unreadable::Changed)]);
+    }
 
     #[test]
     fn an_object_opens_only_unchanged_with_its_key_and_name() {
