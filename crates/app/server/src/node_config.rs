@@ -30,16 +30,8 @@ pub(crate) fn node_config(
         initial_cluster.insert(plan.name.clone(), peer_urls[0].clone());
     }
     let mut defaults =
-        NodeConfig::new(&plan.name, &plan.data_directory, &declarations(&plan.services));
-    let caches = &mut defaults.key_space;
-    for bytes in [
-        &mut defaults.log_memory_bytes,
-        &mut caches.recent_events_bytes_max,
-        &mut caches.value_cache_bytes_max,
-        &mut caches.znode_cache_bytes_max,
-    ] {
-        *bytes = plan.memory.scaled(*bytes);
-    }
+        NodeConfig::new(&plan.name, &plan.data_directory, &declarations(&plan.services))
+            .within(plan.memory);
     if plan.test_cluster {
         defaults.founding_kind = ClusterKind::Test;
         (defaults.trailing_bytes, defaults.log_memory_bytes) =

@@ -166,4 +166,22 @@ impl NodeConfig {
             flush_interval: crate::limits::FLUSH_INTERVAL,
         }
     }
+
+    /// Gives a node with default sizes a memory budget, and scales its caches and write buffers to it.
+    #[must_use]
+    pub fn within(mut self, memory: Budget) -> Self {
+        for bytes in [
+            &mut self.log_memory_bytes,
+            &mut self.key_space.recent_events_bytes_max,
+            &mut self.key_space.value_cache_bytes_max,
+            &mut self.key_space.znode_cache_bytes_max,
+            &mut self.tuning.write_buffer_bytes,
+        ] {
+            *bytes = memory.scaled(*bytes);
+        }
+        for bytes in [&mut self.tuning.cache_bytes, &mut self.tuning.flush_bytes] {
+            *bytes = memory.scaled(*bytes as usize) as u64;
+        }
+        Self { memory, ..self }
+    }
 }

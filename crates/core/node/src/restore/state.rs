@@ -2,7 +2,7 @@
 
 use super::history::apply;
 use super::{Filling, FirstMember, GENERATION, RestoreError, RestoredCluster, RestoredService};
-use crate::limits::{SNAPSHOT_CHUNK_BYTES, WRITE_BUFFER_BYTES_DEFAULT};
+use crate::limits::SNAPSHOT_CHUNK_BYTES;
 use bytes::Bytes;
 use std::error::Error;
 use std::path::Path;
@@ -18,6 +18,10 @@ use synod_mvcc::{
 };
 use synod_pacer::Pacer;
 use synod_storage::{Engine, LsmOptions};
+
+/// An import flushes its engine once that holds this many bytes in memory. Records arrive in order, so larger tables would
+/// save no merges.
+const IMPORT_UNFLUSHED_BYTES_MAX: u64 = 16 << 20;
 
 /// A record of the key space, or why it cannot be read.
 pub type RestoredRecord<E> = Result<(Bytes, Bytes), E>;
@@ -135,7 +139,7 @@ pub(crate) fn import_state<E: Error + Send + Sync + 'static>(
         if chunk.last || bytes >= SNAPSHOT_CHUNK_BYTES {
             importer.add(std::mem::replace(&mut chunk, empty(key)))?;
             bytes = 0;
-            if engine.unflushed_bytes() > WRITE_BUFFER_BYTES_DEFAULT as u64 {
+            if engine.unflushed_bytes() > IMPORT_UNFLUSHED_BYTES_MAX {
                 engine.flush().map_err(RestoreError::engine)?;
             }
         }

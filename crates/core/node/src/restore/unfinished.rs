@@ -14,6 +14,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use synod_catalog::Service;
+use synod_memory::Budget;
 use synod_storage::{DirectoryLock, RealDisk};
 
 /// The marker, an empty file.
@@ -24,6 +25,10 @@ pub(super) const DOWNLOADS_DIRECTORY: &str = "RESTORING.downloads";
 
 /// An empty file in that folder: the backup is damaged, so another one may replace what was restored.
 const DAMAGED_FILE: &str = "damaged";
+
+/// The memory budget of the node that writes the files. It reads little of what it has written, so larger caches would
+/// only fill up.
+const NODE_MEMORY_BYTES: u64 = synod_memory::BUDGET_BYTES_MIN;
 
 fn is_restoring(directory: &Path) -> bool {
     directory.join(MARKER_FILE).exists() || directory.join(DOWNLOADS_DIRECTORY).exists()
@@ -145,6 +150,7 @@ impl FirstMember {
             initial_cluster: [(self.name.clone(), self.peer_url.clone())].into(),
             peer_urls: vec![self.peer_url.clone()],
             ..NodeConfig::new(&self.name, &self.data_directory, services)
+                .within(Budget::of(NODE_MEMORY_BYTES))
         };
         let failed = |cause| StartError { data_directory: self.data_directory.clone(), cause };
         start_node(config, Vec::new()).await.map_err(failed)
