@@ -100,6 +100,10 @@ impl Backup {
         global: &Global,
         services: &[&'static Service],
     ) -> Result<Report, Problem> {
+        if matches!(self, Self::Restore(_) | Self::Rehearse(_)) {
+            // Otherwise the memory that they have freed is most of their peak.
+            synod_allocator::return_freed_memory();
+        }
         match self {
             Self::Create(create) => create.run(global, services).await,
             Self::Schedule(schedule) => schedule.run(global).await,

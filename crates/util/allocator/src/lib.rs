@@ -1,6 +1,6 @@
 //! The memory allocator of the binary, and its settings. This is the one crate with `unsafe` code.
 
-use libmimalloc_sys::{mi_option_get, mi_option_set_default, mi_option_t};
+use libmimalloc_sys::{mi_collect, mi_option_get, mi_option_set_default, mi_option_t};
 
 /// With every request, one thread of a node frees what another allocated: mimalloc is fast at that.
 pub type Allocator = mimalloc::MiMalloc;
@@ -28,6 +28,16 @@ pub fn keep_freed_memory() {
 /// Undoes [`keep_freed_memory`]. To be called before the process starts threads.
 pub fn return_freed_memory() {
     set_purge_delay(SHORT_PURGE_DELAY_MS);
+}
+
+/// Takes back the blocks of this thread that other threads have freed. By itself, mimalloc does so at every hundredth
+/// allocation that needs a new page, so a thread that only fills large buffers for others holds dozens of them.
+pub fn collect_freed_memory() {
+    // SAFETY: any thread may call the function at any time. It touches only blocks that are free.
+    #[allow(unsafe_code, reason = "the allocator has no other interface for this")]
+    unsafe {
+        mi_collect(false);
+    }
 }
 
 fn set_purge_delay(delay_ms: std::ffi::c_long) {

@@ -247,6 +247,10 @@ impl Verified {
                 for piece in data.chunks(DATA_BYTES_MAX) {
                     let _ = items.blocking_send(RestoreItem::Data(data.slice_ref(piece)));
                 }
+                if data.len() > DATA_BYTES_MAX {
+                    // This thread allocates the chunks, and the receiver frees them.
+                    synod_allocator::collect_freed_memory();
+                }
             }
             if items.is_closed() {
                 break;
