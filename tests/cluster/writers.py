@@ -9,6 +9,7 @@ import threading
 import time
 from typing import Self
 
+from tests.checkers.logs import check_once
 from tests.harness.checks import TIMEOUT_SECONDS, Fatal, eventually, expect, wait_for
 from tests.harness.cluster import Cluster
 
@@ -103,8 +104,7 @@ class Watcher(Background):
         acknowledged = set(writer.acknowledged)
         eventually(lambda: expect(not (missed := acknowledged - set(self.seen)),
                                   f"the watcher missed {len(missed)} events: {sorted(missed)[:5]}"))
-        seen = list(self.seen)
-        expect(len(seen) == len(set(seen)), "the watcher saw an event twice")
+        check_once(list(self.seen))
 
 
 class Client:

@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterator, Sequence
 from types import EllipsisType
 from typing import Any
 
+from tests.checkers.nodes import check_verified
 from tests.harness.cargo import Release
 from tests.harness.checks import (
     TIMEOUT_SECONDS,
@@ -461,8 +462,8 @@ class Cluster:
         """Waits until all replicas can be compared. A difference fails at once."""
         def compare() -> None:
             ended = self.attempt("--output=json", "cluster", "verify")
-            if any(it["differing"] or it["disputed"] for it in json.loads(ended.stdout or "{}").get("groups", [])):
-                raise Fatal(f"replicas differ: {ended.stdout}")
+            if ended.stdout:
+                check_verified(json.loads(ended.stdout))
             expect(ended.returncode == 0, f"not all replicas were compared: {ended.stdout}{ended.stderr}")
 
         eventually(compare)

@@ -10,6 +10,7 @@ import tempfile
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from tests.checkers.nodes import check_no_panic
 from tests.harness.cargo import includes_engine
 from tests.harness.cluster import Cluster
 from tests.harness.processes import end_of, logs_below
@@ -43,7 +44,8 @@ class Run:
             yield cluster
         if "dynamodb" in cluster.ports:
             # Tables retry after a panic, so no client notices one.
-            assert not [it.name for it in directory.glob("*.log") if b"panicked at" in it.read_bytes()], "a panic"
+            for log in directory.glob("*.log"):
+                check_no_panic(log.stem, log.read_text(errors="replace"))
         # Frees the space for the next cluster. The logs stay, since the test may yet fail.
         for data in directory.glob("*/"):
             shutil.rmtree(data, ignore_errors=True)

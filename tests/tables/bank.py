@@ -7,6 +7,7 @@ import subprocess
 from collections.abc import Iterator
 from typing import Any
 
+from tests.checkers.bank import check_balances, receipt_in
 from tests.files.clients import python_programs
 from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect, wait_for
 from tests.harness.cluster import Cluster
@@ -69,13 +70,9 @@ def audit(cluster: Cluster, padding: int) -> set[str]:
     client = dynamo(cluster)
     items = by_id(client.scan(BANK))
     receipts = {token: it for token, it in items.items() if "applied" in it}
-    balances = {f"account-{it}": BALANCE for it in range(ACCOUNTS)}
-    for it in receipts.values():
-        assert it["applied"] == {"N": "1"}, it
-        balances[it["payer"]["S"]] -= int(it["amount"]["N"])
-        balances[it["payee"]["S"]] += int(it["amount"]["N"])
-    found = {it: int(items[it]["balance"]["N"]) for it in balances}
-    assert found == balances, f"the balances are {found}, and the receipts give {balances}"
+    assert all(it["applied"] == {"N": "1"} for it in receipts.values()), receipts
+    opening = {f"account-{it}": BALANCE for it in range(ACCOUNTS)}
+    check_balances(opening, map(receipt_in, receipts.values()), {it: int(items[it]["balance"]["N"]) for it in opening})
     assert sum("padding" in it for it in items.values()) == padding
     indexed = [it for it in items.values() if "balance" in it]
     for index in describe(cluster, BANK)["indexes"]:

@@ -1,0 +1,81 @@
+"""What the clients of one workload have written and read.
+
+All data is a set of named registers. No value is written twice to one register, so a read names the write that it saw.
+A message or a saga is a register that is written once.
+"""
+
+import contextlib
+import dataclasses
+import math
+import time
+from collections.abc import Iterator, Mapping
+
+from tests.harness.checks import Failed
+from tests.harness.s3 import Outcome
+
+# None stands for a register that does not exist.
+Value = str | None
+State = Mapping[str, str]
+
+
+class NotDone(Failed):
+    """The cluster has said that a write has had no effect, and never will."""
+
+
+@dataclasses.dataclass
+class Write:
+    """Its changes take effect together. Times are seconds of the monotonic clock."""
+
+    changes: Mapping[str, Value]
+    began: float
+    # A write with an unknown outcome can take effect at any later time.
+    ended: float = math.inf
+    outcome: Outcome = Outcome.UNKNOWN
+    # The node that the client asked, and the error.
+    note: str = ""
+
+
+@dataclasses.dataclass(frozen=True)
+class Read:
+    found: Mapping[str, Value]
+    began: float
+    ended: float
+    note: str = ""
+
+
+@dataclasses.dataclass
+class History:
+    # What a restore has left of earlier histories.
+    initial: State = dataclasses.field(default_factory=dict)
+    writes: list[Write] = dataclasses.field(default_factory=list)
+    reads: list[Read] = dataclasses.field(default_factory=list)
+
+    @contextlib.contextmanager
+    def writing(self, changes: Mapping[str, Value], node: str = "") -> Iterator[None]:
+        """Records the write that the block makes. Any exception but `NotDone` leaves its outcome unknown."""
+        write = Write(changes, time.monotonic(), note=node)
+        self.writes.append(write)
+        try:
+            yield
+        except Exception as error:
+            write.note = f"{node} {error}"[:300]
+            if isinstance(error, NotDone):
+                write.outcome = Outcome.NOT_DONE
+            raise
+        write.ended = time.monotonic()
+        write.outcome = Outcome.DONE
+
+    @contextlib.contextmanager
+    def reading(self, node: str = "") -> Iterator[dict[str, Value]]:
+        """Records the linearizable read that the block makes, unless it fails. The block fills in what it found."""
+        began = time.monotonic()
+        found: dict[str, Value] = {}
+        yield found
+        self.reads.append(Read(found, began, time.monotonic(), node))
+
+    def names(self) -> set[str]:
+        return {*self.initial, *(name for write in list(self.writes) for name in write.changes)}
+
+    def completed(self, state: State) -> dict[str, Value]:
+        """A state that also names the registers that it lacks."""
+        return {name: state.get(name) for name in {*self.names(), *state}}

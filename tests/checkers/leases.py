@@ -1,0 +1,30 @@
+"""Checks what depends on leases: their keys, and locks."""
+
+import dataclasses
+import itertools
+from collections.abc import Iterable
+
+from tests.checkers.verdicts import require
+
+# The fault model allows for clocks that run at different rates.
+DRIFT_SECONDS = 0.1
+
+
+def check_not_early(lease: str, promised_until: float, gone_at: float) -> None:
+    require(gone_at >= promised_until - DRIFT_SECONDS,
+            f"lease {lease} was promised until {promised_until:.3f}, and is gone at {gone_at:.3f}")
+
+
+@dataclasses.dataclass(frozen=True, order=True)
+class Hold:
+    """From the grant of a lock until its owner began to release it, or could no longer rely on its lease."""
+
+    began: float
+    ended: float
+    fencing_token: int
+
+
+def check_exclusive(holds: Iterable[Hold]) -> None:
+    for earlier, later in itertools.pairwise(sorted(hold for hold in holds if hold.began < hold.ended)):
+        require(earlier.ended - DRIFT_SECONDS <= later.began, f"two clients have held the lock: {earlier}, {later}")
+        require(earlier.fencing_token < later.fencing_token, f"fencing tokens do not grow: {earlier}, {later}")

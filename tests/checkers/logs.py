@@ -1,0 +1,51 @@
+"""Checks ordered logs: the partitions of topics, and the revisions that watches and feeds deliver."""
+
+import threading
+from collections.abc import Iterable, Mapping, Sequence
+
+from tests.checkers.verdicts import require
+
+# A partition and an offset.
+Position = tuple[int, int]
+# A revision and the value that it has written.
+Change = tuple[int, str]
+
+
+class Positions:
+    """All clients agree on what is where in a topic, and no message is there twice."""
+
+    def __init__(self) -> None:
+        self.lock = threading.Lock()
+        self.values: dict[Position, str] = {}
+        self.positions: dict[str, Position] = {}
+
+    def note(self, position: Position, value: str) -> None:
+        with self.lock:
+            known_value = self.values.setdefault(position, value)
+            known_position = self.positions.setdefault(value, position)
+        require(known_value == value, f"position {position} has had both {known_value} and {value}")
+        require(known_position == position, f"message {value} has been both at {known_position} and {position}")
+
+    def check_kept(self, stored: Mapping[Position, str]) -> None:
+        """The topic has everything that any client has seen."""
+        for position, value in self.values.items():
+            require(stored.get(position) == value, f"position {position} had {value}, and has {stored.get(position)}")
+
+
+def check_once(values: Iterable[str]) -> None:
+    seen: set[str] = set()
+    for value in values:
+        require(value not in seen, f"{value} is there twice")
+        seen.add(value)
+
+
+def check_changes(delivered: Sequence[Change], acknowledged: Mapping[int, str], after: int) -> None:
+    """A stream that began after a revision is in order, and lacks no acknowledged change up to its last one."""
+    last = after
+    for revision, value in delivered:
+        require(revision > last, f"revision {revision} is delivered after {last}")
+        require(acknowledged.get(revision, value) == value,
+                f"revision {revision} is delivered as {value}, and was acknowledged as {acknowledged.get(revision)}")
+        last = revision
+    missed = {revision for revision in acknowledged if after < revision <= last} - dict(delivered).keys()
+    require(not missed, f"a stream from {after} to {last} lacks the revisions {sorted(missed)[:10]}")
