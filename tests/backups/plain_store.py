@@ -10,6 +10,7 @@ import time
 import urllib.parse
 from collections.abc import Iterator
 from typing import Any
+from xml.etree import ElementTree
 
 from tests.backups.stores import KEY, RECOVERY_KEY, Store
 from tests.harness.s3 import Gateway
@@ -18,7 +19,7 @@ MODIFIED = "Thu, 01 Jan 2026 00:00:00 GMT"
 
 
 class PlainStore(http.server.ThreadingHTTPServer):
-    """Checks no signature, and lacks `DeleteObjects`."""
+    """Checks no signature, and by default lacks `DeleteObjects`."""
 
     request_queue_size = 256
 
@@ -30,6 +31,7 @@ class PlainStore(http.server.ThreadingHTTPServer):
         (directory / "recovery-key").write_text(RECOVERY_KEY)
         gateway = Gateway(host, self.server_port, KEY)
         self.store = Store(gateway, gateway.url(), directory)
+        self.has_bulk_delete = False
         self.latency_seconds = 0.0
         # Of the requests that get 503.
         self.error_share = 0.0
@@ -78,6 +80,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
         time.sleep(store.latency_seconds)
         if len(body) < length or store.chance.random() < store.error_share:
             self.fail(503, "SlowDown")
+        elif self.command == "POST" and store.has_bulk_delete:
+            for element in ElementTree.fromstring(body).iterfind("{*}Object/{*}Key"):
+                store.path_of(element.text or "").unlink(missing_ok=True)
+            self.respond(200, b"<DeleteResult></DeleteResult>")
         elif self.command == "POST":
             self.fail(400, "NotImplemented")
         elif not key:

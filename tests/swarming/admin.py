@@ -1,0 +1,226 @@
+"""The operator's commands, and the steps of docs/guides/members.md that several procedures share."""
+
+import json
+import random
+import subprocess
+import threading
+import time
+from collections.abc import Callable
+from typing import Any
+
+from tests.checkers.verdicts import Promise, require
+from tests.harness.checks import Failed, expect
+from tests.harness.cluster import CLIENT_PORT, DISK_FAILED, EXISTING, Cluster
+from tests.harness.s3 import BROKEN
+from tests.swarming.machines import LOST_CODES, MEMBER_HOSTS, Machines
+from tests.transactions.api import Connection, NoResult
+
+COMMAND_SECONDS = 15
+PROBE_SECONDS = 1
+# Their remedy is to replace the member.
+NEED_REPLACEMENT = ("log-damaged", "replica-quarantined", "files-unusable")
+
+
+class Admin:
+    def __init__(self, machines: Machines, has_faults: Callable[[], bool]) -> None:
+        self.machines = machines
+        self.cluster: Cluster = machines.cluster
+        self.timeline = machines.timeline
+        self.has_faults = has_faults
+        self.chance = random.Random(0)
+        # The members that pass the check of a load balancer.
+        self.ready: set[str] = set()
+        # Members change one at a time.
+        self.changing_members = threading.RLock()
+        # How often the cluster has said that a member's data is not to be trusted.
+        self.alarms = 0
+
+    # Commands
+
+    def some_member(self) -> str:
+        members = self.cluster.members
+        return self.chance.choice([name for name in members if name in self.ready] or members)
+
+    def attempt(self, *words: str, **options: Any) -> subprocess.CompletedProcess[str]:
+        options = {"at": self.some_member(), "seconds": COMMAND_SECONDS, **options}
+        try:
+            return self.cluster.attempt("--output=json", *words, **options)
+        except subprocess.TimeoutExpired as error:
+            raise Failed(f"`synod {' '.join(words)}` does not end") from error
+
+    def once(self, *words: str, **options: Any) -> Any:
+        """Returns the JSON of a command that succeeds, and raises `Failed` otherwise."""
+        ended = self.attempt(*words, **options)
+        expect(ended.returncode == 0, f"exit code {ended.returncode}: {ended.stderr[-1000:]}{ended.stdout[:1000]}")
+        return json.loads(ended.stdout or "null")
+
+    def until(self, what: str, attempt: Callable[[], Any], promise: Promise = Promise.PROGRESS) -> Any:
+        """The cluster may refuse an operator for as long as it has faults."""
+        result = self.timeline.retry(what, attempt, promise, self.has_faults)
+        self.timeline.note(f"done: {what}")
+        return result
+
+    def run(self, *words: str, **options: Any) -> Any:
+        """Repeats a command until it succeeds."""
+        return self.until(f"synod {' '.join(words)}"[:100], lambda: self.once(*words, **options))
+
+    def has_command(self, *words: str) -> bool:
+        """An earlier release lacks some."""
+        return self.cluster.attempt(*words, "--help").returncode == 0
+
+    # Health
+
+    def findings(self) -> list[Any]:
+        ended = self.attempt("cluster", "health", seconds=5)
+        expect(bool(ended.stdout), f"no report of health: {ended.stderr}")
+        return list(json.loads(ended.stdout)["findings"])
+
+    def expect_healthy(self) -> None:
+        findings = self.findings()
+        if any(finding["kind"] in NEED_REPLACEMENT for finding in findings):
+            self.alarms += 1
+            for name in self.machines.damaged():
+                self.replace(name)
+        expect(not findings, "; ".join(f"{finding['kind']}: {finding['text']}" for finding in findings))
+        expect(all(map(self.machines.is_running, self.cluster.members)), "not all nodes run")
+        expect(self.ready >= set(self.cluster.members), f"only {sorted(self.ready)} are ready")
+
+    def await_health(self) -> None:
+        self.until("the cluster is healthy", self.expect_healthy, Promise.HEALING)
+
+    def is_ready(self, name: str) -> bool:
+        connection = Connection(self.cluster.host(name), CLIENT_PORT, PROBE_SECONDS, tls=self.cluster.tls)
+        try:
+            return connection.exchange("GET", "/readyz")[0] == 200
+        except (NoResult, *BROKEN):
+            return False
+        finally:
+            connection.http.close()
+
+    def probe(self) -> None:
+        """Keeps `ready` current."""
+        while True:
+            self.ready = {name for name in self.cluster.members if self.is_ready(name)}
+            self.timeline.sleep(PROBE_SECONDS)
+
+    def await_ready(self, name: str) -> None:
+        self.until(f"{name} is ready", lambda: expect(self.is_ready(name), "it is not"), Promise.HEALING)
+
+    # Nodes
+
+    def supervise(self) -> None:
+        """Starts each node that is down, and that nobody has claimed."""
+        while True:
+            for name in self.cluster.members:
+                if not self.machines.is_running(name) and self.machines.try_claim([name]):
+                    self.timeline.spawn(f"revive {name}", lambda name=name: self.revive(name))  # type: ignore[misc]
+            self.timeline.sleep(0.2)
+
+    def revive(self, name: str) -> None:
+        """Takes over the claim of the node."""
+        try:
+            if name not in self.cluster.members or self.machines.is_running(name):
+                return
+            ended = self.cluster.processes.get(name)
+            self.machines.kill(name)
+            self.machines.excuses[name].discard(DISK_FAILED)
+            if ended and ended.returncode in LOST_CODES:
+                self.alarms += 1
+                self.replace_claimed(name)
+            else:
+                self.machines.launch(name)
+        finally:
+            self.machines.release([name])
+
+    def restart(self, name: str, binary: str | None = None) -> None:
+        self.run("member", "check", "--stop", name)
+        with self.machines.claiming(name):
+            self.machines.stop(name)
+            if binary:
+                self.machines.binaries[name] = binary
+            self.machines.launch(name)
+        self.await_ready(name)
+
+    # Members
+
+    def member_ids(self) -> dict[str, str]:
+        """By peer URL."""
+        return {url: it["member"] for it in self.once("member", "list")["members"] for url in it["peer_urls"]}
+
+    def id_of(self, name: str) -> str | None:
+        return self.member_ids().get(self.cluster.peer_url(name))
+
+    def spare_host(self) -> str:
+        """Prefers one that has never been a member."""
+        spare = [name for name in MEMBER_HOSTS if name not in self.cluster.members]
+        return min(spare, key=lambda name: name in self.machines.disks)
+
+    def enlist(self, name: str) -> None:
+        """Makes the cluster expect a new machine, and sets that up. Continues after an unknown outcome."""
+        if self.cluster.has_builtin_ca:
+            self.cluster.configure(name, "join", self.once("member", "invite")["token"])
+        elif not self.id_of(name):
+            self.once("member", "add", name, self.cluster.peer_url(name))
+
+    def launch_new(self, name: str) -> None:
+        self.machines.disk(name)
+        self.until(f"{name} is enlisted", lambda: self.enlist(name))
+        if name not in self.cluster.members:
+            self.cluster.members = [*self.cluster.members, name]
+        if not self.cluster.has_builtin_ca:
+            self.cluster.own_flags[name] = [EXISTING]
+        self.machines.launch(name)
+
+    def add(self, name: str) -> None:
+        with self.machines.claiming(name), self.changing_members:
+            self.machines.wipe(name)
+            self.launch_new(name)
+        self.await_ready(name)
+
+    def replace(self, name: str) -> None:
+        with self.machines.claiming(name):
+            self.replace_claimed(name)
+
+    def replace_claimed(self, name: str) -> None:
+        def replace_once() -> None:
+            if lost and self.id_of(name) == lost:
+                self.once("member", "replace", lost)
+
+        with self.changing_members:
+            self.machines.wipe(name)
+            lost = self.until("the members are listed", lambda: self.id_of(name))
+            self.until(f"{name} is replaced", replace_once)
+            self.launch_new(name)
+
+    def remove(self, name: str) -> None:
+        def remove_once() -> None:
+            if self.id_of(name):
+                self.once("member", "remove", name)
+
+        def has_stopped() -> None:
+            expect(not self.machines.is_running(name), "it still runs")
+
+        with self.machines.claiming(name), self.changing_members:
+            if not self.machines.is_running(name):
+                self.machines.kill(name)
+                self.machines.launch(name)
+            self.machines.excuses[name] |= LOST_CODES
+            self.until(f"{name} is removed", remove_once)
+            self.cluster.members = [member for member in self.cluster.members if member != name]
+            self.until(f"the removed {name} stops", has_stopped)
+            self.machines.wipe(name)
+
+    def rebalance(self) -> None:
+        def apply() -> None:
+            self.once("cluster", "apply")
+            plan = self.once("cluster", "plan")
+            expect(not plan["has_begun"], f"the plan is not done: {plan}")
+
+        self.until("the cluster is rebalanced", apply)
+
+    def require_alarm(self, what: str, seconds: float) -> None:
+        """Health must stop saying that all is well."""
+        deadline = time.monotonic() + seconds
+        while self.attempt("cluster", "health", seconds=5).returncode == 0:
+            require(time.monotonic() < deadline, f"the cluster is healthy after {seconds} s of: {what}", Promise.HEALTH)
+            self.timeline.sleep(PROBE_SECONDS)

@@ -1,0 +1,26 @@
+"""The wall clock of one machine jumps, and later jumps back."""
+
+import contextlib
+import random
+from collections.abc import Iterator
+
+from tests.harness.cluster import DAY_SECONDS
+from tests.swarming.parts import Effect, Fault
+from tests.swarming.world import World
+
+JUMPS_SECONDS = (3, 600, 7200, 20 * DAY_SECONDS)
+
+
+class WrongClock(Fault):
+    fits_old_release = True
+
+    @contextlib.contextmanager
+    def inject(self, world: World, chance: random.Random) -> Iterator[Effect]:
+        name = chance.choice(world.cluster.members)
+        seconds = chance.choice(JUMPS_SECONDS)
+        # The fault model does not cover a time at which the certificates are not valid yet.
+        if not world.cluster.has_tls and chance.random() < 0.5:
+            seconds = -seconds
+        world.cluster.shift(seconds / DAY_SECONDS, name)
+        yield Effect(f"the clock of {name} jumps by {seconds} s")
+        world.cluster.shift(0, name)

@@ -1,0 +1,51 @@
+"""All machines are lost after a backup. The cluster is restored, and gets its members back."""
+
+import random
+import threading
+
+from tests.checkers.verdicts import Promise, Violation
+from tests.harness.checks import Failed
+from tests.swarming import backups
+from tests.swarming.backups import Backup
+from tests.swarming.parts import Procedure
+from tests.swarming.world import World
+
+
+class RestoreCluster(Procedure):
+    loses_member = True
+
+    def run(self, world: World, chance: random.Random, faults_over: threading.Event) -> None:
+        cluster = world.cluster
+        # Only a scheduled backup has the built-in CAs.
+        backup = backups.to_store(world) if cluster.has_builtin_ca else backups.to_anywhere(world, chance)
+        world.timeline.wait(faults_over.is_set)
+        world.settle()
+
+        first, *others = cluster.members
+        with world.machines.claiming(first, *others):
+            for name in cluster.members:
+                world.machines.wipe(name)
+            cluster.members = [first]
+            cluster.own_flags.clear()
+            restore(world, backup)
+            world.machines.launch(first)
+        world.has_scheduled_backups = False
+        world.is_restored = True
+        backups.accept_clock(world, cluster)
+        states = world.states(cluster)
+        backup.check(world, states)
+
+        if world.admin.has_command("backup", "confirm-live"):
+            world.admin.run("backup", "confirm-live")
+        world.grow_back(others, states)
+
+
+def restore(world: World, backup: Backup) -> None:
+    cluster = world.cluster
+    if not cluster.has_builtin_ca:
+        backups.restore(world, cluster, backup)
+        return
+    try:
+        cluster.configure(cluster.members[0], *backups.restore_arguments(world, backup))
+    except Failed as error:
+        raise Violation(Promise.BACKUP, f"a restore fails: {error}") from error

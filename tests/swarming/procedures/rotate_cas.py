@@ -1,0 +1,38 @@
+"""Rotates the built-in CAs, as docs/guides/setup.md says."""
+
+import random
+import ssl
+import threading
+
+from tests.harness.checks import expect
+from tests.swarming.parts import Procedure
+from tests.swarming.plan import Shape
+from tests.swarming.world import World
+
+
+class RotateCas(Procedure):
+    @classmethod
+    def fits(cls, shape: Shape) -> bool:
+        return shape.is_secure
+
+    def run(self, world: World, chance: random.Random, faults_over: threading.Event) -> None:
+        def has_authorities(count: int) -> None:
+            status = admin.once("ca", "status")
+            found = sum(authority["port"] == "clients" for authority in status["authorities"])
+            expect(found == count and not status["waiting_for"], f"the CAs are {status}")
+
+        def distribute() -> None:
+            new_file = world.cluster.directory / "new-ca.pem"
+            new_file.write_text(world.cluster.run("ca", "export", at=admin.some_member()))
+            world.cluster.tls = ssl.create_default_context(cafile=new_file)
+            new_file.replace(world.cluster.directory / "ca.pem")
+
+        def finish() -> None:
+            admin.attempt("ca", "rotate", "--finish")
+            has_authorities(1)
+
+        admin = world.admin
+        admin.run("ca", "rotate")
+        admin.until("clients have both CAs", distribute)
+        admin.until("the rotation is finished", finish)
+        admin.until("clients have the new CA", distribute)

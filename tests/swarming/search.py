@@ -1,0 +1,107 @@
+"""Runs plans, each in a process of its own, and keeps the evidence of those that fail."""
+
+import contextlib
+import dataclasses
+import datetime
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+import sys
+import time
+
+from tests.checkers.verdicts import Abandoned
+from tests.harness import cargo
+from tests.harness.checks import need, need_root
+from tests.harness.paths import ROOT, TARGET
+from tests.harness.processes import clean_environment
+from tests.swarming.libraries import request_errors
+from tests.swarming.plan import UPGRADE, Plan
+from tests.swarming.results import PASSED, PLAN_FILE, RECORD_FILE, RESULT_FILE, TOOL_ERROR, Result
+
+# Only ends a run that hangs.
+RUN_SECONDS_MAX = 900
+EVIDENCE_SECONDS_MAX = 60
+
+
+@dataclasses.dataclass
+class Search:
+    synod: str
+    # Has the record of all runs, and a directory for each failure.
+    directory: pathlib.Path
+    keeps_data: bool = False
+
+    def __post_init__(self) -> None:
+        need("cc", "ip", "tc", "ps", "unshare")
+        request_errors()
+        self.directory.mkdir(parents=True, exist_ok=True)
+        self.processes: set[subprocess.Popen[bytes]] = set()
+        self.is_aborted = False
+
+    def directory_of(self, plan: Plan, suffix: str = "") -> pathlib.Path:
+        return self.directory / f"seed-{plan.seed}{suffix}"
+
+    def run(self, plan: Plan, suffix: str = "") -> Result:
+        if plan.needs_block_devices():
+            need_root()
+            need("mkfs.ext4", "fsfreeze")
+        old_release = old_release_for(plan)
+        directory = self.directory_of(plan, suffix)
+        shutil.rmtree(directory, ignore_errors=True)
+        directory.mkdir()
+        (directory / PLAN_FILE).write_text(plan.to_json())
+
+        began = datetime.datetime.now(datetime.UTC)
+        started = time.monotonic()
+        self.run_process(directory, old_release)
+        if self.is_aborted:
+            shutil.rmtree(directory)
+            raise Abandoned
+        if (directory / RESULT_FILE).exists():
+            result = Result.from_json((directory / RESULT_FILE).read_text())
+        else:
+            result = Result(TOOL_ERROR, (directory / "run.txt").read_text()[-2000:])
+        result = dataclasses.replace(result, seed=plan.seed, synod=self.synod, seconds=time.monotonic() - started,
+                                     began=began.isoformat(timespec="seconds"))
+
+        with open(self.directory / RECORD_FILE, "a") as record:
+            record.write(result.to_json() + "\n")
+        if result.verdict == PASSED and not result.text and not self.keeps_data:
+            shutil.rmtree(directory)
+        return result
+
+    def run_process(self, directory: pathlib.Path, old_release: str) -> None:
+        variables = {**clean_environment(directory), "PYTHONPATH": str(ROOT), "CARGO_TARGET_DIR": str(TARGET),
+                     "GRPC_ENABLE_FORK_SUPPORT": "0", "GRPC_VERBOSITY": "NONE"}
+        command = ["unshare", "--mount", sys.executable, "-m", "tests.swarming.run", str(directory), self.synod,
+                   old_release, str(self.keeps_data)]
+        with open(directory / "run.txt", "wb") as output:
+            process = subprocess.Popen(command, env=variables, stdin=subprocess.DEVNULL, stdout=output, stderr=output,
+                                       process_group=0)
+        self.processes.add(process)
+        try:
+            process.wait(RUN_SECONDS_MAX)
+        except subprocess.TimeoutExpired:
+            process.terminate()
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                process.wait(EVIDENCE_SECONDS_MAX)
+        finally:
+            kill_group(process)
+            self.processes.discard(process)
+
+    def abort(self) -> None:
+        self.is_aborted = True
+        for process in list(self.processes):
+            kill_group(process)
+
+
+def old_release_for(plan: Plan) -> str:
+    """Without optimization, its nodes cannot keep up with the workloads."""
+    return cargo.release(cargo.FOURTH_RELEASE, is_optimized=True) if UPGRADE in plan.step_names() else ""
+
+
+def kill_group(process: subprocess.Popen[bytes]) -> None:
+    with contextlib.suppress(ProcessLookupError):
+        os.killpg(process.pid, signal.SIGKILL)
+    process.wait()

@@ -1,0 +1,79 @@
+"""The checks of progress, healing, health and exits catch a planted fault. Small scripts stand in for Synod."""
+
+import pathlib
+import subprocess
+from collections.abc import Iterator
+
+import pytest
+
+from tests.backups.plain_store import plain_store
+from tests.checkers.test_checkers import caught
+from tests.checkers.verdicts import Promise
+from tests.harness.checks import Failed
+from tests.harness.cluster import DAMAGED, Cluster
+from tests.swarming import timeline
+from tests.swarming.clients import Client
+from tests.swarming.parts import Effect, Steps
+from tests.swarming.plan import Plan, Shape
+from tests.swarming.sessions import SessionRunner
+from tests.swarming.timeline import Timeline
+from tests.swarming.world import World
+
+pytestmark = pytest.mark.smoke
+
+
+@pytest.fixture
+def world(directory: pathlib.Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[World]:
+    monkeypatch.setattr(timeline, "DEADLINE_SECONDS", 0)
+    cluster = Cluster(directory, str(directory / "synod"), "raft", [])
+    with plain_store(directory) as store:
+        world = World(Plan(1, Shape(), (), ()), cluster, Timeline(directory), store, directory)
+        yield world
+    world.timeline.is_over.set()
+
+
+def report(world: World, findings: str, code: int) -> None:
+    script = pathlib.Path(world.cluster.synod)
+    script.write_text(f"#!/bin/sh\necho '{{\"findings\": [{findings}]}}'\nexit {code}\n")
+    script.chmod(0o755)
+
+
+def test_a_client_without_progress(world: World) -> None:
+    def stuck(client: Client) -> Steps:
+        raise Failed("no leader")
+        yield
+
+    world.sessions.runners = [SessionRunner(world.admin, "keys", stuck, 0, world.admin.chance)]
+    with world.affected(Effect("one is down", frozenset(["n1"]))):
+        with caught("keys.stuck", Promise.PROGRESS):
+            world.await_progress()
+        with world.affected(Effect("another one is down", frozenset(["n2"]))):
+            world.await_progress()
+
+
+def test_health_that_stays_bad(world: World) -> None:
+    report(world, '{"kind": "no-leader", "text": "keys"}', 1)
+    with caught("no-leader", Promise.HEALING):
+        world.await_health()
+    world.admin.require_alarm("a kill", seconds=0)
+
+
+def test_health_that_misses_a_fault(world: World) -> None:
+    report(world, "", 0)
+    with caught("healthy after 0 s of: a kill", Promise.HEALTH):
+        world.admin.require_alarm("a kill", seconds=0)
+    with caught("not all nodes run", Promise.HEALING):
+        world.await_health()
+
+
+def test_a_node_that_ends_without_a_reason(world: World) -> None:
+    def end_by_itself() -> None:
+        world.cluster.processes["n1"] = subprocess.Popen(["sh", "-c", f"exit {DAMAGED}"])
+        world.cluster.processes["n1"].wait()
+        world.machines.kill("n1")
+
+    (world.cluster.directory / "n1.log").write_text("its last words")
+    with caught("has ended with 8: its last words", Promise.NO_CRASH):
+        end_by_itself()
+    world.machines.excuses["n1"].add(DAMAGED)
+    end_by_itself()

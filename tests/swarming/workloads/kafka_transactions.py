@@ -1,0 +1,72 @@
+"""Transactional producers commit or abort messages in several partitions. Readers get all of a commit, and no abort."""
+
+import contextlib
+from collections.abc import Callable
+from typing import Any
+
+from tests.checkers.history import NotDone, State
+from tests.checkers.payloads import payload
+from tests.swarming import topics
+from tests.swarming.clients import Client
+from tests.swarming.libraries import kafka
+from tests.swarming.parts import Session, Steps, Workload
+from tests.swarming.topics import WAIT_SECONDS, Topic
+
+TOPIC = Topic("transactions", 6)
+IDS = ("first", "second", "third")
+ABORT_SHARE = 0.3
+
+
+def fencing_producer(client: Client, transactional_id: str) -> Any:
+    """It has ended whatever transaction the id had open."""
+    sender = topics.producer(client, {"transactional.id": transactional_id, "transaction.timeout.ms": 60_000})
+    sender.init_transactions(WAIT_SECONDS)
+    return sender
+
+
+def finish(end: Callable[[int], object]) -> None:
+    """Retries once, as librdkafka asks for."""
+    try:
+        end(WAIT_SECONDS)
+    except kafka().KafkaException as error:
+        if not error.args[0].retriable():
+            raise
+        end(WAIT_SECONDS)
+
+
+class KafkaTransactions(Workload):
+    def prepare(self, client: Client) -> None:
+        TOPIC.create(client)
+
+    def sessions(self) -> list[Session]:
+        return [self.producer(transactional_id) for transactional_id in IDS]
+
+    def producer(self, transactional_id: str) -> Session:
+        def transact(client: Client) -> Steps:
+            sender = fencing_producer(client, transactional_id)
+            while True:
+                with contextlib.suppress(NotDone):
+                    self.transact_once(client, sender)
+                yield
+
+        return transact
+
+    def transact_once(self, client: Client, sender: Any) -> None:
+        values = [self.new_value() for _ in range(client.chance.randint(1, 3))]
+        with self.history.writing({value: value for value in values}):
+            sender.begin_transaction()
+            for value in values:
+                TOPIC.send(sender, client.chance.randrange(TOPIC.partitions), payload(value))
+                self.pause(client)
+            if client.chance.random() < ABORT_SHARE:
+                finish(sender.abort_transaction)
+                raise NotDone("aborted")
+            finish(sender.commit_transaction)
+
+    def state(self, client: Client) -> State:
+        for transactional_id in IDS:
+            fencing_producer(client, transactional_id)
+        return {value: value for value in TOPIC.values(client)}
+
+    def delete(self, client: Client) -> None:
+        TOPIC.delete(client)

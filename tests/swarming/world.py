@@ -1,0 +1,177 @@
+"""All that workloads, faults and procedures act on."""
+
+import contextlib
+import pathlib
+import random
+import time
+from collections.abc import Callable, Iterator
+
+from tests.backups.plain_store import PlainStore
+from tests.checkers.history import History, State
+from tests.checkers.registers import check_linearizable, check_whole
+from tests.checkers.verdicts import Promise, Violation, require
+from tests.harness.checks import expect
+from tests.harness.cluster import Cluster
+from tests.swarming import parts
+from tests.swarming.admin import Admin
+from tests.swarming.clients import Client
+from tests.swarming.machines import Machines
+from tests.swarming.parts import Effect
+from tests.swarming.plan import Plan
+from tests.swarming.sessions import Sessions
+from tests.swarming.timeline import Timeline
+
+
+class World:
+    def __init__(self, plan: Plan, cluster: Cluster, timeline: Timeline, store: PlainStore,
+                 scratch: pathlib.Path) -> None:
+        self.plan = plan
+        self.cluster = cluster
+        self.timeline = timeline
+        self.store = store
+        # In memory, for copies of data directories and for backups.
+        self.scratch = scratch
+        self.machines = Machines(cluster, timeline, plan.needs_block_devices())
+        # Those of the faults that last, and of the procedure.
+        self.effects: list[Effect] = []
+        self.has_faults = False
+        # Whether the episode has more than one step.
+        self.is_disturbed_twice = False
+        self.admin = Admin(self.machines, lambda: self.has_faults)
+        self.workloads = {name: parts.workloads()[name](self, random.Random(f"{plan.seed} {name}"))
+                          for name in plan.workloads}
+        self.sessions = Sessions(self.admin, self.workloads)
+        # The number that all data has.
+        self.copies = 3
+        # The members that may not have recovered from earlier steps.
+        self.recovering: set[str] = set()
+        self.has_scheduled_backups = False
+        # A restored cluster is no cluster for tests: nobody can step its clock, or count its records.
+        self.is_restored = False
+        # A member has silently lost what it had acknowledged, which the fault model does not cover.
+        self.is_beyond_fault_model = False
+        # They run when the histories are complete.
+        self.deferred_checks: list[Callable[[], None]] = []
+
+    def client(self, node: str | None = None) -> Client:
+        return Client(self.cluster, node or self.admin.some_member(), random.Random(0))
+
+    def await_health(self) -> None:
+        self.admin.await_health()
+        self.recovering.clear()
+
+    @contextlib.contextmanager
+    def affected(self, effect: Effect) -> Iterator[None]:
+        self.timeline.note(f"BEGIN {effect.text}")
+        self.effects.append(effect)
+        self.recovering |= effect.unable
+        try:
+            yield
+        finally:
+            self.effects.remove(effect)
+            self.timeline.note(f"END {effect.text}")
+
+    def taking_down(self, name: str, why: str) -> contextlib.AbstractContextManager[None]:
+        """For a procedure, which says when it has made a member unable."""
+        return self.affected(Effect(f"{why} {name}", frozenset([name])))
+
+    def has_able_majority(self) -> bool:
+        """Whether every group and every chunk certainly has one."""
+        unable = {*self.recovering, *self.machines.damaged()}
+        return len(unable) <= (self.copies - 1) // 2
+
+    def await_progress(self) -> None:
+        """Every client succeeds with a step that begins from now on, unless it has an excuse."""
+        def have_progressed() -> None:
+            blocked = {workload for effect in list(self.effects) for workload in effect.blocked}
+            stuck = [it for it in self.sessions.stuck_since(began) if it.workload not in blocked]
+            expect(not stuck or not self.has_able_majority(),
+                   "; ".join(f"{it.name} (last error: {it.last_error})" for it in stuck))
+
+        began = time.monotonic()
+        during = [effect.text for effect in list(self.effects)]
+        self.timeline.retry(f"clients go on during {during}", have_progressed)
+
+    def restart_all(self, chance: random.Random, binary: str | None = None) -> None:
+        for name in chance.sample(self.cluster.members, len(self.cluster.members)):
+            with self.taking_down(name, "restart"):
+                self.admin.restart(name, binary)
+
+    def grow_back(self, names: list[str], states: dict[str, State]) -> None:
+        """Clients continue with a cluster of one member, while it gets the others back."""
+        self.admin.await_ready(self.cluster.members[0])
+        self.continue_from(states)
+        for name in names:
+            self.admin.add(name)
+        self.admin.rebalance()
+        # It fails until all data has its copies.
+        kept = self.admin.run("cluster", "copies")["copies"]
+        require(kept == self.copies, f"the cluster had {self.copies} copies, and now has {kept}", Promise.BACKUP)
+
+    # Histories
+
+    def histories(self) -> dict[str, History]:
+        return {name: workload.history for name, workload in self.workloads.items()}
+
+    def state_of(self, name: str, cluster: Cluster, node: str) -> State:
+        def read() -> State:
+            with Client(cluster, node, random.Random(0)) as client:
+                return self.workloads[name].state(client)
+
+        with naming(name):
+            return self.timeline.retry(f"{node} serves the data of {name}", read, Promise.HEALING)
+
+    def states(self, cluster: Cluster) -> dict[str, State]:
+        return {name: self.state_of(name, cluster, cluster.members[0]) for name in self.workloads}
+
+    def for_each_workload(self, what: str, work: Callable[[parts.Workload, Client], None]) -> None:
+        def attempt() -> None:
+            with self.client() as client:
+                work(self.workloads[name], client)
+
+        for name in self.workloads:
+            with naming(name):
+                self.timeline.retry(f"{name} {what}", attempt, Promise.HEALING)
+
+    def read_everything(self, node: str) -> None:
+        """Adds a read of all data to each history. No session may run."""
+        for name, workload in self.workloads.items():
+            with workload.history.reading(node) as found:
+                state = self.state_of(name, self.cluster, node)
+                found.update(workload.history.completed(state))
+            with naming(name):
+                check_whole(workload.history, state, Promise.HISTORY)
+
+    def check_histories(self) -> None:
+        for name, history in self.histories().items():
+            with naming(name):
+                check_linearizable(history)
+
+    def settle(self) -> None:
+        """Ends the sessions in a healthy cluster, and checks all that they have done."""
+        self.await_health()
+        self.await_progress()
+        self.sessions.stop()
+        for node in self.cluster.members:
+            self.read_everything(node)
+        self.check_histories()
+        self.for_each_workload("is complete", lambda workload, client: workload.check(client))
+        while self.deferred_checks:
+            self.deferred_checks.pop()()
+        self.timeline.note("the histories are right")
+
+    def continue_from(self, states: dict[str, State]) -> None:
+        """Starts the sessions with new histories, after a procedure has returned the cluster to these states."""
+        by_workload = {self.workloads[name]: state for name, state in states.items()}
+        self.for_each_workload("continues", lambda workload, client: workload.continue_from(by_workload[workload],
+                                                                                            client))
+        self.sessions.start()
+
+
+@contextlib.contextmanager
+def naming(workload: str) -> Iterator[None]:
+    """Puts the name of a workload in front of a violation."""
+    try:
+        yield
+    except Violation as violation:
+        raise Violation(violation.promise, f"{workload}: {violation}") from violation
