@@ -14,6 +14,7 @@ from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect, wait_for
 from tests.harness.cluster import BUCKET, REFUSED, Cluster
 from tests.harness.run import Run
 from tests.harness.s3 import KIB, MIB, Content
+from tests.streams.wire import batch, create_topic, leader
 from tests.tables.client import dynamo, item
 
 
@@ -45,6 +46,21 @@ def test_restore_is_killed(run: Run) -> None:
         assert not list(cluster.directory.glob("n1/RESTORING*"))
         cluster.start("n1")
         eventually(lambda: data.check(cluster))
+
+
+def test_restore_needs_less_memory_than_its_data(run: Run) -> None:
+    """Neither the messages of one group nor the chunks of a large file pile up in memory."""
+    with plain_store(run.directory) as server, run.cluster(size=1, ports=("s3", "kafka"), user=None) as cluster:
+        create_topic(cluster.brokers(), "events")
+        with leader(cluster.brokers(), "events") as connection:
+            for _ in range(600):
+                assert connection.produce("events", batch([run.chance.randbytes(512 * KIB)]))[0] == 0
+        cluster.gateway("n1").store(f"{BUCKET}/large", Content("large", 300 * MIB))
+        server.store.schedule(cluster, "--every=1d")
+        destroy(cluster)
+        memory_mib = real_size.restore(cluster, server).memory_mib
+        run.say(f"the restore took {memory_mib:.0f} MiB")
+        assert memory_mib < 300
 
 
 def test_restore_keeps_to_its_backup(run: Run) -> None:
