@@ -101,6 +101,7 @@ def test_sample_is_restored_whole(run: Run, release: int, source: str) -> None:
         lines = collections.Counter(summary.lines_of(reader, restored))
 
     saved_lines = collections.Counter(summary.expected_lines((SAMPLES / f"backups/v{release}.sum").read_text()))
-    assert not saved_lines - lines, lines
+    missing = list(saved_lines - lines)
+    assert not missing, f"the restored node lacks {missing}"
     for part in expected:
         assert restored[part] == expected[part], part
