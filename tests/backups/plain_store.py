@@ -81,9 +81,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if len(body) < length or store.chance.random() < store.error_share:
             self.fail(503, "SlowDown")
         elif self.command == "POST" and store.has_bulk_delete:
-            for element in ElementTree.fromstring(body).iterfind("{*}Object/{*}Key"):
-                store.path_of(element.text or "").unlink(missing_ok=True)
-            self.respond(200, b"<DeleteResult></DeleteResult>")
+            self.delete_all([it.text or "" for it in ElementTree.fromstring(body).iterfind("{*}Object/{*}Key")])
         elif self.command == "POST":
             self.fail(400, "NotImplemented")
         elif not key:
@@ -108,6 +106,12 @@ class Handler(http.server.BaseHTTPRequestHandler):
         with self.server.lock:
             self.server.received_bytes += len(body)
         self.respond(200, b"")
+
+    def delete_all(self, keys: list[str]) -> None:
+        for key in keys:
+            self.server.path_of(key).unlink(missing_ok=True)
+        rows = "".join(f"<Deleted><Key>{key}</Key></Deleted>" for key in keys)
+        self.respond(200, f"<DeleteResult>{rows}</DeleteResult>".encode())
 
     def fail(self, status: int, code: str) -> None:
         self.respond(status, f"<Error><Code>{code}</Code><Message>a fault</Message></Error>".encode())

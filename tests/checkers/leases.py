@@ -1,4 +1,4 @@
-"""Checks what depends on leases: their keys, and locks."""
+"""Checks what expires, and the locks that depend on leases."""
 
 import dataclasses
 import itertools
@@ -10,9 +10,9 @@ from tests.checkers.verdicts import require
 DRIFT_SECONDS = 0.1
 
 
-def check_not_early(lease: str, promised_until: float, gone_at: float) -> None:
+def check_not_early(what: str, promised_until: float, gone_at: float) -> None:
     require(gone_at >= promised_until - DRIFT_SECONDS,
-            f"lease {lease} was promised until {promised_until:.3f}, and is gone at {gone_at:.3f}")
+            f"{what} was promised until {promised_until:.3f}, and is gone at {gone_at:.3f}")
 
 
 @dataclasses.dataclass(frozen=True, order=True)

@@ -10,12 +10,12 @@ from tests.swarming.parts import Session, Steps, Workload
 from tests.swarming.world import World
 
 HOT_COUNT, SPREAD_COUNT = 3, 60
-DELETION_SHARE = 0.15
 
 
 class RegisterWorkload(Workload):
     # A run uses the first, and any of the others.
     sizes: tuple[int, ...] = (0,)
+    deletion_share = 0.15
 
     def __init__(self, world: World, chance: random.Random) -> None:
         super().__init__(world, chance)
@@ -37,7 +37,7 @@ class RegisterWorkload(Workload):
     def write(self, client: Client) -> Steps:
         while True:
             name = client.chance.choice(self.names)
-            if client.chance.random() < DELETION_SHARE:
+            if client.chance.random() < self.deletion_share:
                 with self.history.writing({name: None}, client.node):
                     self.remove(client, name)
             else:

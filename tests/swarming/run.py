@@ -49,7 +49,7 @@ class Run:
         world = self.world
         cluster = world.cluster
         under_test = cluster.synod
-        if UPGRADE in world.plan.step_names():
+        if world.awaits_upgrade:
             cluster.synod = self.old_release
         for name in cluster.members:
             world.machines.disk(name)

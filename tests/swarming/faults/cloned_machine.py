@@ -22,6 +22,8 @@ class ClonedMachine(Fault):
                 copy_contents(machines.disk(name).directory, machines.disk(CLONE_HOST).directory)
             if cluster.has_builtin_ca:
                 copy_contents(cluster.directory / f"{name}-config", cluster.directory / f"{CLONE_HOST}-config")
+                settings = cluster.directory / f"{CLONE_HOST}-config" / "synod.toml"
+                settings.write_text(settings.read_text().replace(cluster.host(name), cluster.host(CLONE_HOST)))
             # A clone takes the place of an original that the others cannot reach.
             if world.is_disturbed_twice:
                 machines.excuses[name] |= LOST_CODES

@@ -18,3 +18,4 @@ class Upgrade(Procedure):
                 world.await_progress()
                 world.admin.restart(name, world.cluster.synod)
         world.admin.run("cluster", "upgrade")
+        world.awaits_upgrade = False

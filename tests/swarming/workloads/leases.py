@@ -28,7 +28,7 @@ class Lease:
         expect("result" in response, f"a renewal fails: {response}")
         seconds = int(response["result"].get("TTL", 0))
         if seconds <= 0:
-            check_not_early(self.id, self.promised_until, time.monotonic())
+            check_not_early(f"lease {self.id}", self.promised_until, time.monotonic())
             return False
         self.promised_until = max(self.promised_until, began + seconds)
         return True
@@ -36,7 +36,7 @@ class Lease:
     def has_key(self, client: Client) -> bool:
         if client.etcd().get(self.key):
             return True
-        check_not_early(self.id, self.promised_until, time.monotonic())
+        check_not_early(f"lease {self.id}", self.promised_until, time.monotonic())
         return False
 
 

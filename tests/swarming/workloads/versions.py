@@ -65,8 +65,10 @@ class Versions(Workload):
         while True:
             source = {"bucket": BUCKET.name, "key": f"{PREFIX}{client.chance.randrange(KEYS)}"}
             rename = {"rename_file": {"source": source, "target": {"bucket": BUCKET.name, "key": "renamed"}}}
-            with contextlib.suppress(NotDone):
-                client.etcd().call("synod/transactions/commit", operations=[rename])
+            # docs/guides/upgrades.md says that a rename destroys it below cluster version 5.
+            if not self.world.awaits_upgrade:
+                with contextlib.suppress(NotDone):
+                    client.etcd().call("synod/transactions/commit", operations=[rename])
             self.pause(client)
             client.aws("s3").delete_object(Bucket=BUCKET.name, Key=source["key"])
             yield
