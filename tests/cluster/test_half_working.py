@@ -10,11 +10,13 @@ import pytest
 
 from tests.backups.stores import second_synod
 from tests.cluster.default_clients import Writer, writing
+from tests.files.buckets import Bucket, post
 from tests.harness.checks import eventually, expect, expect_in_time, need, wait_for
-from tests.harness.cluster import DISK_BYTES, Cluster
+from tests.harness.cluster import BUCKET, DAY_SECONDS, DISK_BYTES, Cluster
 from tests.harness.network import Network, ip
 from tests.harness.paths import TESTS
 from tests.harness.run import Run
+from tests.tables.client import Refused, dynamo
 
 PORTS = ("s3", "kafka", "zookeeper", "dynamodb")
 # A client has gone on once it has made so many writes during the fault.
@@ -121,6 +123,24 @@ def test_clients_go_on(run: Run, fault: Fault) -> None:
             eventually(lambda: cluster.run("put", "back", victim, at=victim))
         eventually(lambda: cluster.run("cluster", "health"))
         cluster.expect_equal_replicas()
+
+
+@pytest.mark.parametrize("days", [1, -1])
+def test_a_member_with_a_wrong_clock_checks_signatures_like_the_others(run: Run, days: int) -> None:
+    """It passes every check of a load balancer, so it would refuse its share of the clients for as long as it runs."""
+    with run.cluster(ports=("s3", "dynamodb"), has_own_clocks=True) as cluster:
+        cluster.enable_authentication()
+        cluster.shift(days, "n3")
+        wait_for("health names the clock", lambda: cluster.findings("clock-offset"))
+        wait_for("the time is confirmed", lambda: cluster.read("cluster", "clock", at="n3")["state"] == "confirmed")
+        cluster.gateway("n3").request("PUT", f"{BUCKET}/object").expect(200, "a put")
+        bucket = Bucket(cluster.gateway("n3"), BUCKET)
+        post(bucket, {}, b"form", days=0.5).expect(204, "a form")
+        post(bucket, {}, b"form", days=-0.5).expect(403, "an expired form")
+        tables = dynamo(cluster, "n3")
+        tables.call("ListTables")
+        with pytest.raises(Refused, match="Signature expired"):
+            tables.send(tables.headers("ListTables", b"{}", skew_seconds=days * DAY_SECONDS), b"{}")
 
 
 def test_backups_leave_a_hung_disk(run: Run) -> None:

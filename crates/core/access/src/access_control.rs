@@ -16,6 +16,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 use synod_auth::{Caller, Denied, HashCost, Scram, Settings};
 use synod_consensus::GroupId;
 use tokio::time::{Instant, timeout};
@@ -113,6 +114,12 @@ impl AccessControl {
     #[must_use]
     pub fn audit(&self) -> &Audit {
         &self.0.audit
+    }
+
+    /// The time by which protocols check signatures; see [`synod_clock::ClusterClock::clients_time`].
+    #[must_use]
+    pub fn clients_time(&self) -> Duration {
+        self.0.backend.environment().clock.clients_time()
     }
 
     /// The access of this node itself, for what needs no user: its state, its metrics, and the

@@ -64,6 +64,17 @@ impl ClusterClock {
         standing.is_confirmed_at(now_us).then(|| self.time_ms(now_us, offset_us))
     }
 
+    /// The time that the clocks of clients should show, since 1970: their signatures are checked by it. It is the cluster time
+    /// without the steps of tests, so that a member with a wrong clock serves like the others. While the cluster time is in
+    /// doubt, it is this machine's.
+    #[must_use]
+    pub fn clients_time(&self) -> Duration {
+        match self.confirmed_ms() {
+            Some(time_ms) => Duration::from_millis(time_ms).saturating_sub(self.stepped()),
+            None => machine_time(),
+        }
+    }
+
     /// Waits until the time is confirmed.
     pub async fn confirmation(&self) {
         let is_confirmed = |it: &Reading| it.standing.is_confirmed_at(self.monotonic_us());
@@ -118,4 +129,32 @@ impl ClusterClock {
 pub(crate) const fn micros(duration: Duration) -> i64 {
     let micros = duration.as_micros();
     if micros > i64::MAX as u128 { i64::MAX } else { micros as i64 }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const DAY: Duration = Duration::from_secs(24 * 3600);
+
+    /// The clock of a member whose machine is ten days behind the others, in a cluster that has stepped by three.
+    fn days_ahead_of_machine(standing: Standing) -> f64 {
+        let clock = ClusterClock::unconfirmed();
+        clock.set(Reading { offset_us: clock.machine_offset_us() + micros(10 * DAY), standing });
+        clock.set_stepped(3 * DAY);
+        let ahead = clock.clients_time().saturating_sub(machine_time());
+        ahead.div_duration_f64(DAY).round()
+    }
+
+    #[test]
+    fn clients_are_judged_by_the_confirmed_time_without_steps() {
+        assert_eq!(days_ahead_of_machine(Standing::Confirmed { until_us: i64::MAX }), 10.0);
+    }
+
+    #[test]
+    fn clients_are_judged_by_the_machine_while_the_time_is_in_doubt() {
+        for standing in [Standing::Unknown, Standing::Jumped { by_us: -1 }, Standing::Restored] {
+            assert_eq!(days_ahead_of_machine(standing), 0.0);
+        }
+    }
 }

@@ -21,7 +21,7 @@ pub use tracker::{AGREEMENT, JUMP_MAX, Reading, Recorded, Samples, Standing, Tra
 use std::time::{Duration, SystemTime};
 
 /// The wall clock of this machine, since 1970. It may be wrong, so the cluster stamps and deletes nothing by it. It is for
-/// comparisons with other machines (certificates, signatures, reports), and for what is only shown.
+/// comparisons with other machines (certificates, reports), and for what is only shown.
 #[must_use]
 #[expect(clippy::disallowed_methods, reason = "the one read of the wall clock")]
 pub fn machine_time() -> Duration {

@@ -13,7 +13,6 @@ use synod_access::{
     Access, AuditEvent, AuditResult, Audited, AuditedRequest, Credentials, Failure, Refused,
 };
 use synod_auth::Denied;
-use synod_clock::machine_time;
 use synod_frontend::{Frontend, Peer};
 
 /// The sender of a request.
@@ -62,8 +61,7 @@ pub(crate) async fn authenticate(
     let name = format!("{PROTOCOL}/{}", operation.name());
     let audited = AuditedRequest::new(peer.and_then(|peer| peer.address), name, head.resource());
     let (control, context) = (&frontend.access_control, frontend.context.clone());
-    // Clients sign by the clocks of their machines, which the cluster time need not follow.
-    let now = Timestamp::UNIX_EPOCH.checked_add(machine_time()).unwrap_or(Timestamp::MAX);
+    let now = Timestamp::UNIX_EPOCH.checked_add(control.clients_time()).unwrap_or(Timestamp::MAX);
     let signature = Proof::of(parts, head, form, now);
     let Some(signature) =
         signature.inspect_err(|error| control.audit().refusal(refusal(&audited, error)))?

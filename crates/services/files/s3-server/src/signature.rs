@@ -71,7 +71,7 @@ fn check_time(claim: &Claim, now: Timestamp) -> Result<()> {
         Some(_) if is_early => Err(Code::AccessDenied.because("Request is not valid yet")),
         None if is_early || age_seconds > CLOCK_SKEW_SECONDS_MAX => {
             Err(Code::RequestTimeTooSkewed.because(format!(
-                "The request was signed at {}, but this node's clock shows {now:.0}. They may differ by {} minutes: \
+                "The request was signed at {}, but the cluster's clock shows {now:.0}. They may differ by {} minutes: \
                  correct the clock that is wrong.",
                 claim.time,
                 CLOCK_SKEW_SECONDS_MAX / 60

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 const TIME_FORMAT: &str = "%Y%m%dT%H%M%SZ";
 
-/// How far the time of a signature may be from a node's clock, in seconds. As in AWS: it bounds replays.
+/// How far the time of a signature may be from that of the cluster, in seconds. As in AWS: it bounds replays.
 pub const CLOCK_SKEW_SECONDS_MAX: i64 = 15 * 60;
 
 /// Who signed what, and when.

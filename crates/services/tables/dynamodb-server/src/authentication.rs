@@ -6,6 +6,7 @@ use http::header::{AUTHORIZATION, ORIGIN};
 use http::request::Parts;
 use ring::digest::{SHA256, digest};
 use ring::hmac;
+use std::time::Duration;
 use synod_access::{Access, AuditedRequest, Credentials, Failure, Refused};
 use synod_auth::Denied;
 use synod_frontend::{Frontend, Peer};
@@ -28,7 +29,7 @@ pub(crate) async fn authenticate(
         format!("{PROTOCOL}/{operation}"),
         String::new(),
     );
-    let claim = match claim_of(parts) {
+    let claim = match claim_of(parts, control.clients_time()) {
         Ok(Some(claim)) => claim,
         unsigned => {
             let certificate = peer.and_then(|it| it.certified_name.as_ref());
@@ -71,7 +72,7 @@ pub(crate) async fn authenticate(
     }
 }
 
-fn claim_of(parts: &Parts) -> Result<Option<Claim>> {
+fn claim_of(parts: &Parts, now: Duration) -> Result<Option<Claim>> {
     // After DNS rebinding, any page could otherwise write to a node that its user can reach.
     if parts.headers.contains_key(ORIGIN) {
         return Err(Error::new(
@@ -85,13 +86,12 @@ fn claim_of(parts: &Parts) -> Result<Option<Claim>> {
     let time = time.ok_or_else(|| {
         incomplete("A signed request needs x-amz-date with a time such as 20260131T235959Z.".into())
     })?;
-    let skew_seconds =
-        (synod_clock::machine_time().as_secs().cast_signed() - time.as_second()).abs();
+    let skew_seconds = (now.as_secs().cast_signed() - time.as_second()).abs();
     if skew_seconds > CLOCK_SKEW_SECONDS_MAX {
         return Err(Error::new(
             INVALID,
             format!(
-                "Signature expired: its time {time} is {skew_seconds} s from this node's clock. Correct the clock that is wrong."
+                "Signature expired: its time {time} is {skew_seconds} s from the cluster's clock. Correct the clock that is wrong."
             ),
         ));
     }

@@ -13,13 +13,13 @@ use crate::response::{Response, quoted_etag};
 use crate::xml::Document;
 use bytes::Bytes;
 use http::StatusCode;
-use synod_clock::machine_time;
 use synod_files_server::limits::{INLINE_BYTES_MAX, PIECE_BYTES_MAX};
 use synod_files_server::{Body, Object};
 
 pub(crate) async fn object(call: &Call, mut form: Form<'_>) -> Result<Response> {
-    // Like other signatures, policies expire by the clocks of machines.
-    let (head, now_ms) = (&call.head, machine_time().as_millis().try_into().unwrap_or(u64::MAX));
+    let head = &call.head;
+    let now = call.access.environment().clock.clients_time();
+    let now_ms = now.as_millis().try_into().unwrap_or(u64::MAX);
     let audited = |error: Error| {
         call.access.log_refusal(&error.message);
         error
