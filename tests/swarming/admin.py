@@ -1,6 +1,7 @@
 """The operator's commands, and the steps of docs/guides/members.md that several procedures share."""
 
 import json
+import math
 import random
 import subprocess
 import threading
@@ -17,6 +18,7 @@ from tests.transactions.api import Connection, NoResult
 
 COMMAND_SECONDS = 15
 PROBE_SECONDS = 1
+REBALANCE_POLL_SECONDS = 3
 # Their remedy is to replace the member.
 NEED_REPLACEMENT = ("log-damaged", "replica-quarantined", "files-unusable")
 
@@ -211,12 +213,17 @@ class Admin:
             self.machines.wipe(name)
 
     def rebalance(self) -> None:
-        def apply() -> None:
+        """It takes minutes to move all slots, so only each step has a deadline."""
+        def advance() -> int:
             self.once("cluster", "apply")
             plan = self.once("cluster", "plan")
-            expect(not plan["has_begun"], f"the plan is not done: {plan}")
+            moves = max(len(plan["moves"]) + int(plan["slots_to_move"]), 1) if plan["has_begun"] else 0
+            expect(moves < left, f"it has not advanced: {plan}")
+            return moves
 
-        self.until("the cluster is rebalanced", apply)
+        left = math.inf
+        while left := self.until("the rebalance advances", advance):
+            self.timeline.sleep(REBALANCE_POLL_SECONDS)
 
     def require_alarm(self, what: str, seconds: float) -> None:
         """Health must stop saying that all is well."""

@@ -1,20 +1,24 @@
 """Makes backups while clients write, and restores them."""
 
+import contextlib
 import dataclasses
 import random
+import subprocess
 import time
 from typing import Any
 
 from tests.checkers.history import State
 from tests.checkers.registers import Period, check_existed
 from tests.checkers.verdicts import Promise, require
-from tests.harness.checks import expect
 from tests.harness.cluster import MASTER_KEY_FILE, Cluster
+from tests.harness.processes import started
 from tests.swarming.world import World
 
 KEY_SECRET_FILE = "key-secret"
 # Beside those that a procedure asks for.
 EVERY = "--every=3s"
+# About the time that a restore takes.
+INTERRUPTED_AFTER_SECONDS_MAX = 1
 
 
 @dataclasses.dataclass(frozen=True)
@@ -79,18 +83,29 @@ def restore_arguments(world: World, backup: Backup) -> list[str]:
     return ["backup", "restore", *backup.words, f"--files-key-file={world.cluster.directory / MASTER_KEY_FILE}"]
 
 
-def restore(world: World, cluster: Cluster, backup: Backup) -> None:
-    """Fills the empty data directory of a cluster's only member."""
+def restore(world: World, cluster: Cluster, backup: Backup, chance: random.Random) -> None:
+    """Fills the empty data directory of a cluster's only member. A plan with kills also kills some restores."""
     (name,) = cluster.members
-    ended = cluster.attempt(*restore_arguments(world, backup), f"--name={name}", f"--data-dir={name}",
-                            f"--initial-advertise-peer-urls={cluster.peer_url(name)}")
+    words = [*restore_arguments(world, backup), f"--name={name}", f"--data-dir={name}",
+             f"--initial-advertise-peer-urls={cluster.peer_url(name)}"]
+    is_interrupted = "kill" in world.plan.step_names() and chance.random() < 0.7
+    if is_interrupted:
+        with started([*cluster.command(*words)], cluster.directory / "restore.txt", cwd=cluster.directory) as first:
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                first.wait(chance.uniform(0, INTERRUPTED_AFTER_SECONDS_MAX))
+        world.timeline.note(f"the first restore has ended with {first.returncode}")
+    ended = cluster.attempt(*words)
+    # The first one may have been complete. If it was not, the checks of the restored node fail.
+    if is_interrupted and "never changes existing data" in ended.stderr:
+        return
     require(ended.returncode == 0, f"a restore exits with {ended.returncode}: {ended.stderr[-1000:]}", Promise.BACKUP)
 
 
 def accept_clock(world: World, cluster: Cluster) -> None:
     """Waits for a restored node, and lets its data expire."""
     def accept() -> None:
-        expect(all(it.poll() is None for it in cluster.processes.values()), "the restored node has ended")
+        codes = [process.poll() for process in cluster.processes.values()]
+        require(not any(codes), f"the restored node has ended with {codes}", Promise.BACKUP)
         cluster.run("cluster", "clock", "accept", seconds=5)
 
     world.timeline.retry("the restored node serves", accept, Promise.HEALING)

@@ -135,6 +135,14 @@ class Machines:
             for process in processes:
                 process.send_signal(signal.SIGCONT)
 
+    def cut_power(self, *names: str) -> None:
+        with self.paused(*names):
+            for name in names:
+                self.disk(name).fail()
+            self.kill(*names)
+        for name in names:
+            self.disk(name).remount()
+
     def wipe(self, name: str) -> None:
         """Makes it a new machine."""
         self.kill(name)

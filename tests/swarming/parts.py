@@ -29,6 +29,8 @@ class Workload(abc.ABC):
 
     # The mean pause of a session after a success.
     pause_seconds = 0.1
+    # Whether its steps take seconds, because they wait for a background job of the cluster.
+    awaits_jobs = False
 
     def __init__(self, world: "World", chance: random.Random) -> None:
         self.world = world

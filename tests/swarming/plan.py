@@ -19,7 +19,7 @@ LIMITS = (
     ("--repair-after=10s",),
     ("--memory-bytes=512MiB",),
 )
-EPISODES = 8
+EPISODES = 12
 # The shares of the workloads, faults or procedures that a seed may switch on.
 SHARES = (0.15, 0.3, 0.5)
 # More would keep two cores busy.

@@ -102,7 +102,7 @@ class Run:
         world = self.world
         if episode.awaits_health:
             world.await_health()
-            world.await_progress()
+            world.await_progress(includes_jobs=False)
         faults_over = threading.Event()
         world.has_faults = True
         world.is_disturbed_twice = len(episode.steps) > 1

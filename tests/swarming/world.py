@@ -81,10 +81,11 @@ class World:
         unable = {*self.recovering, *self.machines.damaged()}
         return len(unable) <= (self.copies - 1) // 2
 
-    def await_progress(self) -> None:
+    def await_progress(self, includes_jobs: bool = True) -> None:
         """Every client succeeds with a step that begins from now on, unless it has an excuse."""
         def have_progressed() -> None:
             blocked = {workload for effect in list(self.effects) for workload in effect.blocked}
+            blocked |= {name for name, it in self.workloads.items() if it.awaits_jobs and not includes_jobs}
             stuck = [it for it in self.sessions.stuck_since(began) if it.workload not in blocked]
             expect(not stuck or not self.has_able_majority(),
                    "; ".join(f"{it.name} (last error: {it.last_error})" for it in stuck))

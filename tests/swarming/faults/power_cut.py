@@ -16,10 +16,5 @@ class PowerCut(Fault):
     def inject(self, world: World, chance: random.Random) -> Iterator[Effect]:
         machines = world.machines
         with machines.victims(chance, chance.choice((1, 2, len(world.cluster.members)))) as names:
-            with machines.paused(*names):
-                for name in names:
-                    machines.disk(name).fail()
-                machines.kill(*names)
-            for name in names:
-                machines.disk(name).remount()
+            machines.cut_power(*names)
             yield Effect(f"power cut at {names}", frozenset(names), is_total=True)

@@ -27,7 +27,7 @@ class RestoreCluster(Procedure):
                 world.machines.wipe(name)
             cluster.members = [first]
             cluster.own_flags.clear()
-            restore(world, backup)
+            restore(world, backup, chance)
             world.machines.launch(first)
         world.has_scheduled_backups = False
         world.is_restored = True
@@ -40,10 +40,10 @@ class RestoreCluster(Procedure):
         world.grow_back(others, states)
 
 
-def restore(world: World, backup: Backup) -> None:
+def restore(world: World, backup: Backup, chance: random.Random) -> None:
     cluster = world.cluster
     if not cluster.has_builtin_ca:
-        backups.restore(world, cluster, backup)
+        backups.restore(world, cluster, backup, chance)
         return
     try:
         cluster.configure(cluster.members[0], *backups.restore_arguments(world, backup))

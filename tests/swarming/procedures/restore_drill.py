@@ -22,11 +22,11 @@ class RestoreDrill(Procedure):
     def run(self, world: World, chance: random.Random, faults_over: threading.Event) -> None:
         for _ in range(BACKUPS):
             backup = backups.to_anywhere(world, chance)
-            world.deferred_checks.append(functools.partial(drill, world, backup, world.cluster.key))
+            world.deferred_checks.append(functools.partial(drill, world, backup, world.cluster.key, chance))
             world.timeline.sleep(chance.uniform(0, 3))
 
 
-def drill(world: World, backup: Backup, key: AccessKey) -> None:
+def drill(world: World, backup: Backup, key: AccessKey, chance: random.Random) -> None:
     """The restored node has no TLS, and calls no service."""
     live = world.cluster
     directory = pathlib.Path(tempfile.mkdtemp(prefix="drill-", dir=live.directory))
@@ -35,7 +35,7 @@ def drill(world: World, backup: Backup, key: AccessKey) -> None:
     spare.members = [DRILL_HOST]
     spare.key = key
     data = mount_memory(directory / DRILL_HOST)
-    backups.restore(world, spare, backup)
+    backups.restore(world, spare, backup, chance)
     spare.launch(DRILL_HOST, spare.synod)
     try:
         backups.accept_clock(world, spare)

@@ -21,6 +21,7 @@ CLOCK_SECONDS = 1
 
 class Expiry(Workload):
     pause_seconds = 0.5
+    awaits_jobs = True
 
     def prepare(self, client: Client) -> None:
         TOPIC.create(client, f"--config=retention.ms={LIFE_SECONDS * 1000}")

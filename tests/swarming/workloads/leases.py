@@ -42,6 +42,7 @@ class Lease:
 
 class Leases(Workload):
     pause_seconds = 0.4
+    awaits_jobs = True
 
     def sessions(self) -> list[Session]:
         self.kept: Lease | None = None

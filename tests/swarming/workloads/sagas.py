@@ -19,6 +19,7 @@ ENDS = ("succeed", "failed")
 
 class Sagas(Workload):
     pause_seconds = 0.5
+    awaits_jobs = True
 
     def prepare(self, client: Client) -> None:
         user = client.cluster.user

@@ -11,6 +11,7 @@ from tests.swarming.parts import Session, Steps, Workload
 
 class ScheduledBackups(Workload):
     pause_seconds = 1
+    awaits_jobs = True
 
     def prepare(self, client: Client) -> None:
         backups.schedule(self.world)
