@@ -69,10 +69,12 @@ impl ClusterClock {
     /// doubt, it is this machine's.
     #[must_use]
     pub fn clients_time(&self) -> Duration {
-        match self.confirmed_ms() {
-            Some(time_ms) => Duration::from_millis(time_ms).saturating_sub(self.stepped()),
-            None => machine_time(),
+        let Reading { offset_us, standing } = *self.reading.borrow();
+        let now_us = self.monotonic_us();
+        if !standing.is_confirmed_at(now_us) {
+            return machine_time();
         }
+        Duration::from_micros(now_us.saturating_add(offset_us).try_into().unwrap_or(0))
     }
 
     /// Waits until the time is confirmed.
