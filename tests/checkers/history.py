@@ -73,6 +73,11 @@ class History:
         yield found
         self.reads.append(Read(found, began, time.monotonic(), node))
 
+    def so_far(self) -> "History":
+        """While clients go on. The reads come first, so that it has the write of each."""
+        reads = self.reads[:]
+        return History(self.initial, [dataclasses.replace(write) for write in self.writes[:]], reads)
+
     def names(self) -> set[str]:
         return {*self.initial, *(name for write in list(self.writes) for name in write.changes)}
 

@@ -90,6 +90,12 @@ class Register:
             return [self.period_of(version) for version in self.versions if version.value is None]
         return [self.period_of(self.version_of(value, promise))]
 
+    def can_be_missing(self, period: Period) -> bool:
+        """Not if a value was current both before and after, whatever deletion may still be under way."""
+        if any(it.first_end < period.first and period.last < it.last_begin for it in self.by_value.values()):
+            return False
+        return bool(overlaps(self.periods_of(None, Promise.HISTORY), [period]))
+
     def check_order(self) -> None:
         for version in self.versions:
             for other in self.versions:
@@ -136,7 +142,7 @@ def check_linearizable(history: History) -> None:
     for read in history.reads:
         for name in (name for name, value in read.found.items() if value is None):
             register = registers[name]
-            if not overlaps(register.periods_of(None, Promise.HISTORY), [Period(read.began, read.ended)]):
+            if not register.can_be_missing(Period(read.began, read.ended)):
                 raise Violation(Promise.HISTORY, f"{name} is missing at {read.note!r} from {read.began:.3f} to "
                                                  f"{read.ended:.3f}, after {register.newest_before(read.ended)}")
 

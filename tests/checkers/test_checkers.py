@@ -43,6 +43,7 @@ def read(value: Value, began: float, ended: float, name: str = "x") -> Read:
     ("stale or lost", [done("1", 0, 1), done(None, 2, 3)], [read("1", 4, 5)]),
     ("is missing", [done("1", 0, 1)], [read(None, 2, 3)]),
     ("is missing", [done(None, 0, 1), done("1", 2, 3)], [read(None, 4, 5)]),
+    ("is missing", [Write({"x": None}, 0), done("1", 1, 2)], [read(None, 3, 4), read("1", 5, 6)]),
     ("was refused", [Write({"x": "1"}, 0, outcome=Outcome.NOT_DONE)], [read("1", 2, 3)]),
     ("nobody has written", [], [read("1", 2, 3)]),
     ("before that was written", [done("1", 4, 5)], [read("1", 2, 3)]),

@@ -47,8 +47,8 @@ SAGAS_ON_LOOPBACK = "--saga-urls=http://127.0.0.1:*"
 FREE_SOON = "--files-keep-deleted=2s"
 # The exit code of a refused client command.
 REFUSED = 5
-# The exit codes of a node: for a failed or full disk, damaged data, and a directory that the cluster does not accept.
-DISK_FAILED, DAMAGED, REFUSED_BY_CLUSTER = 7, 8, 9
+# Exit codes of a node; see docs/reference/node.md.
+CANNOT_START, DISK_FAILED, DAMAGED, REFUSED_BY_CLUSTER = 6, 7, 8, 9
 # Lets the tests run on disks with little free space.
 RESERVE_BYTES = 256 * MIB
 # The size of a disk that is meant to fill up.

@@ -5,10 +5,10 @@ import math
 import random
 import subprocess
 import threading
-import time
 from collections.abc import Callable
 from typing import Any
 
+from tests.checkers.nodes import check_no_panic
 from tests.checkers.verdicts import Promise, require
 from tests.harness.checks import Failed, expect
 from tests.harness.cluster import CLIENT_PORT, DISK_FAILED, EXISTING, Cluster
@@ -21,6 +21,8 @@ PROBE_SECONDS = 1
 REBALANCE_POLL_SECONDS = 3
 # Their remedy is to replace the member.
 NEED_REPLACEMENT = ("log-damaged", "replica-quarantined", "files-unusable")
+DIFFERENCES = ("replica-quarantined", "member-quarantined", "replicas-differ")
+DAMAGE_POLL_SECONDS = 3
 
 
 class Admin:
@@ -46,9 +48,11 @@ class Admin:
     def attempt(self, *words: str, **options: Any) -> subprocess.CompletedProcess[str]:
         options = {"at": self.some_member(), "seconds": COMMAND_SECONDS, **options}
         try:
-            return self.cluster.attempt("--output=json", *words, **options)
+            ended = self.cluster.attempt("--output=json", *words, **options)
         except subprocess.TimeoutExpired as error:
             raise Failed(f"`synod {' '.join(words)}` does not end") from error
+        check_no_panic(f"`synod {' '.join(words)}`", ended.stderr)
+        return ended
 
     def once(self, *words: str, **options: Any) -> Any:
         """Returns the JSON of a command that succeeds, and raises `Failed` otherwise."""
@@ -79,10 +83,9 @@ class Admin:
 
     def expect_healthy(self) -> None:
         findings = self.findings()
-        if any(finding["kind"] in NEED_REPLACEMENT for finding in findings):
-            self.alarms += 1
-            for name in self.machines.damaged():
-                self.replace(name)
+        differences = [finding["text"] for finding in findings if finding["kind"] in DIFFERENCES]
+        self.alarms += bool(differences)
+        require(not differences or self.machines.damaged(), f"replicas differ: {differences}", Promise.REPLICAS)
         expect(not findings, "; ".join(f"{finding['kind']}: {finding['text']}" for finding in findings))
         expect(all(map(self.machines.is_running, self.cluster.members)), "not all nodes run")
         expect(self.ready >= set(self.cluster.members), f"only {sorted(self.ready)} are ready")
@@ -118,6 +121,23 @@ class Admin:
                     self.timeline.spawn(f"revive {name}", lambda name=name: self.revive(name))  # type: ignore[misc]
             self.timeline.sleep(0.2)
 
+    def watch_damage(self) -> None:
+        """Replaces a damaged member that keeps running, once health asks for it."""
+        while True:
+            self.timeline.sleep(DAMAGE_POLL_SECONDS)
+            for name in self.machines.damaged():
+                if self.needs_replacement() and self.machines.try_claim([name]):
+                    self.alarms += 1
+                    if name in self.machines.damaged():
+                        self.replace_claimed(name)
+                    self.machines.release([name])
+
+    def needs_replacement(self) -> bool:
+        try:
+            return any(finding["kind"] in NEED_REPLACEMENT for finding in self.findings())
+        except Failed:
+            return False
+
     def revive(self, name: str) -> None:
         """Takes over the claim of the node."""
         try:
@@ -125,12 +145,13 @@ class Admin:
                 return
             ended = self.cluster.processes.get(name)
             self.machines.kill(name)
-            self.machines.excuses[name].discard(DISK_FAILED)
-            if ended and ended.returncode in LOST_CODES:
+            if name not in self.machines.damaged():
+                self.machines.excuses[name].clear()
+            elif ended and ended.returncode != DISK_FAILED:
                 self.alarms += 1
                 self.replace_claimed(name)
-            else:
-                self.machines.launch(name)
+                return
+            self.machines.launch(name)
         finally:
             self.machines.release([name])
 
@@ -224,10 +245,3 @@ class Admin:
         left = math.inf
         while left := self.until("the rebalance advances", advance):
             self.timeline.sleep(REBALANCE_POLL_SECONDS)
-
-    def require_alarm(self, what: str, seconds: float) -> None:
-        """Health must stop saying that all is well."""
-        deadline = time.monotonic() + seconds
-        while self.attempt("cluster", "health", seconds=5).returncode == 0:
-            require(time.monotonic() < deadline, f"the cluster is healthy after {seconds} s of: {what}", Promise.HEALTH)
-            self.timeline.sleep(PROBE_SECONDS)

@@ -90,7 +90,7 @@ def restore(world: World, cluster: Cluster, backup: Backup, chance: random.Rando
              f"--initial-advertise-peer-urls={cluster.peer_url(name)}"]
     is_interrupted = "kill" in world.plan.step_names() and chance.random() < 0.7
     if is_interrupted:
-        with started([*cluster.command(*words)], cluster.directory / "restore.txt", cwd=cluster.directory) as first:
+        with started([*cluster.command(*words)], cluster.directory / "restore.log", cwd=cluster.directory) as first:
             with contextlib.suppress(subprocess.TimeoutExpired):
                 first.wait(chance.uniform(0, INTERRUPTED_AFTER_SECONDS_MAX))
         world.timeline.note(f"the first restore has ended with {first.returncode}")

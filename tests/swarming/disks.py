@@ -80,8 +80,8 @@ class Disk:
     @contextlib.contextmanager
     def frozen(self) -> Iterator[None]:
         """Every write waits. Another process thaws the disk, even if this one is killed: nobody can kill a waiter."""
-        script = 'trap "" TERM INT PIPE; fsfreeze --freeze "$0" && echo frozen; read -r _; fsfreeze --unfreeze "$0"'
-        with subprocess.Popen(["sh", "-c", script, self.directory], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+        script = 'trap "" TERM INT PIPE; fsfreeze --freeze . && echo frozen; read -r _; fsfreeze --unfreeze .'
+        with subprocess.Popen(["sh", "-c", script], cwd=self.directory, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                               start_new_session=True) as freezer:
             assert freezer.stdout and freezer.stdout.readline(), f"{self.directory} cannot be frozen"
             yield

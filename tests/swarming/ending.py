@@ -6,7 +6,7 @@ import json
 import random
 
 from tests.checkers.nodes import check_verified, leaks
-from tests.checkers.verdicts import Promise
+from tests.checkers.verdicts import Promise, require
 from tests.harness.checks import Failed, expect
 from tests.swarming.world import World
 
@@ -23,11 +23,17 @@ def compare_replicas(world: World) -> None:
         check_verified(json.loads(ended.stdout))
         expect(ended.returncode == 0, f"not all replicas were compared: {ended.stdout}")
 
+    def check_chunks() -> None:
+        ended = admin.attempt("files", "check", "--verify")
+        lost = json.loads(ended.stdout or "{}").get("lost_names")
+        require(not lost, f"these files are lost: {lost}", Promise.REPLICAS)
+        expect(ended.returncode == 0, f"exit code {ended.returncode}: {ended.stdout}{ended.stderr}")
+
     admin = world.admin
     if admin.run("cluster", "status")["version"] >= COMPARING_VERSION:
         admin.until("the replicas are compared", verify, Promise.HEALING)
     # The first pass may find, and repair, what a fault has damaged.
-    admin.until("all chunks are intact", lambda: admin.once("files", "check", "--verify"), Promise.HEALING)
+    admin.until("all chunks are intact", check_chunks, Promise.HEALING)
 
 
 def lose_any_member(world: World, chance: random.Random) -> None:

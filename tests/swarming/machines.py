@@ -9,13 +9,15 @@ import threading
 from collections.abc import Iterable, Iterator
 
 from tests.checkers.verdicts import Promise, Violation, require
-from tests.harness.cluster import DAMAGED, REFUSED_BY_CLUSTER, Cluster
+from tests.harness.cluster import CANNOT_START, DAMAGED, DISK_FAILED, REFUSED_BY_CLUSTER, Cluster
 from tests.swarming.disks import Disk, empty, mount_memory
 from tests.swarming.timeline import DEADLINE_SECONDS, Timeline
 
 # The hosts after these are for clones and drills.
 MEMBER_HOSTS = [f"n{number}" for number in range(1, 11)]
 CLONE_HOST, DRILL_HOST = "n11", "n12"
+# A node that cannot read its certificates cannot start.
+DISK_CODES = {DISK_FAILED, CANNOT_START}
 LOST_CODES = {DAMAGED, REFUSED_BY_CLUSTER}
 
 # From one member to another.

@@ -1,6 +1,7 @@
 """Searches for faults. Each seed draws a cluster, workloads, faults and procedures. See tests/swarming/README.md."""
 
 import argparse
+import collections
 import concurrent.futures
 import math
 import os
@@ -16,10 +17,8 @@ from tests.harness.checks import Missing
 from tests.harness.paths import INSTALLS
 from tests.swarming import parts
 from tests.swarming.plan import Plan, draw
-from tests.swarming.results import PASSED, PLAN_FILE, Result, recorded, report
+from tests.swarming.results import EXCUSED, PASSED, PLAN_FILE, Result, recorded, report
 from tests.swarming.search import Search
-
-ALONE = "-alone"
 
 
 def seeds(text: str) -> list[int]:
@@ -81,12 +80,11 @@ def plans_of(arguments: argparse.Namespace) -> list[Plan]:
     return [plan.without(arguments.without) for plan in plans]
 
 
-def announce(search: Search, plan: Plan, result: Result, suffix: str = "") -> None:
-    lines = [f"seed {plan.seed}{suffix}: {result.verdict} after {result.seconds:.0f} s"]
-    if result.text:
-        directory = search.directory_of(plan, suffix)
-        command = ["tests/swarm", f"--plan={directory / PLAN_FILE}", f"--synod={search.synod}"]
-        lines += [f"  {result.text[:1500]}", f"  {plan}", f"  evidence: {directory}",
+def announce(plan: Plan, result: Result, remark: str = "") -> None:
+    lines = [f"seed {plan.seed}{remark}: {result.verdict} after {result.seconds:.0f} s"]
+    if result.verdict != PASSED:
+        command = ["tests/swarm", f"--plan={result.evidence}/{PLAN_FILE}", f"--synod={result.synod}"]
+        lines += [f"  {result.text[:1500]}", f"  {plan}", f"  evidence: {result.evidence}",
                   f"  repeat: {shlex.join(command)} [--without PARTS] [--episodes NUMBERS]"]
     print("\n".join(lines), flush=True)
 
@@ -95,7 +93,7 @@ def count_failures(search: Search, plans: list[Plan], arguments: argparse.Namesp
     def run_in_time(plan: Plan) -> None:
         if time.monotonic() < deadline:
             results[plan] = search.run(plan)
-            announce(search, plan, results[plan])
+            announce(plan, results[plan])
 
     deadline = time.monotonic() + 60 * arguments.minutes
     results: dict[Plan, Result] = {}
@@ -108,10 +106,11 @@ def count_failures(search: Search, plans: list[Plan], arguments: argparse.Namesp
             raise
     for plan, result in results.items():
         if result.depends_on_speed() and not arguments.no_repeat:
-            results[plan] = search.run(plan, ALONE)
-            announce(search, plan, results[plan], ALONE)
-    failed = sum(result.verdict != PASSED for result in results.values())
-    print(f"{len(results) - failed} passed, {failed} failed")
+            results[plan] = search.run(plan)
+            announce(plan, results[plan], ", alone")
+    verdicts = collections.Counter(result.verdict for result in results.values())
+    failed = len(results) - verdicts[PASSED] - verdicts[EXCUSED]
+    print(f"{verdicts[PASSED]} passed, {failed} failed, {verdicts[EXCUSED]} excused")
     return failed
 
 

@@ -107,6 +107,9 @@ class Fault(Disturbance, abc.ABC):
 
 
 class Procedure(Disturbance, abc.ABC):
+    # It takes all machines down by itself, so its episode has no fault.
+    runs_alone = False
+
     @abc.abstractmethod
     def run(self, world: "World", chance: random.Random, faults_over: threading.Event) -> None:
         """Follows a guide, and retries a command that fails."""

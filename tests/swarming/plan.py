@@ -133,6 +133,8 @@ def draw_step(chance: random.Random, name: str) -> Step:
 def draw_episode(chance: random.Random, faults: list[str], procedure: str | None) -> Episode:
     names = [procedure] if procedure else []
     count = chance.choice((0, 1, 1, 2) if procedure else (1, 2))
+    if procedure and parts.procedures()[procedure].runs_alone:
+        count = 0
     for name in chance.sample(faults, min(count, len(faults))):
         if not (disturbance(name).loses_member and any(disturbance(it).loses_member for it in names)):
             names.append(name)

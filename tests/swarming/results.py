@@ -14,13 +14,15 @@ PLAN_FILE, RESULT_FILE = "plan.json", "result.json"
 # Has a line for each run.
 RECORD_FILE = "runs.jsonl"
 PASSED = "passed"
+# Data is wrong after a fault beyond the fault model, and the cluster has said so.
+EXCUSED = "excused"
 # The search itself has failed.
 TOOL_ERROR = "tool error"
 
 
 @dataclasses.dataclass
 class Result:
-    # `PASSED`, `TOOL_ERROR`, or the promise that was broken.
+    # `PASSED`, `EXCUSED`, `TOOL_ERROR`, or the promise that was broken.
     verdict: str = PASSED
     text: str = ""
     # Of the parts that were active at the same time, each in the order of the alphabet.
@@ -29,6 +31,8 @@ class Result:
     synod: str = ""
     began: str = ""
     seconds: float = 0
+    # The directory with the plan and the logs, if it was kept.
+    evidence: str = ""
 
     def depends_on_speed(self) -> bool:
         return self.verdict in {promise.value for promise in Promise if promise.depends_on_speed()}
@@ -52,10 +56,13 @@ def possible_pairs() -> set[tuple[str, str]]:
     def can_meet(one: str, other: str) -> bool:
         if one in parts.procedures() and other in parts.procedures():
             return False
+        if {one, other} & alone and {one, other} & parts.faults().keys():
+            return False
         if UPGRADE in (one, other):
             return all(parts.faults()[name].fits_old_release for name in (one, other) if name in parts.faults())
         return one not in losing or other not in losing
 
+    alone = {name for name, procedure in parts.procedures().items() if procedure.runs_alone}
     losing = {name for name in (*parts.faults(), *parts.procedures()) if disturbance(name).loses_member}
     return {(one, other) for one, other in itertools.combinations(sorted(parts.names()), 2) if can_meet(one, other)}
 

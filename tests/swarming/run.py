@@ -22,7 +22,7 @@ from tests.swarming import ending, parts
 from tests.swarming.disks import copy_contents, mount_memory
 from tests.swarming.libraries import request_errors
 from tests.swarming.plan import UPGRADE, Episode, Plan, Step
-from tests.swarming.results import PLAN_FILE, RESULT_FILE, TOOL_ERROR, Result
+from tests.swarming.results import EXCUSED, PLAN_FILE, RESULT_FILE, TOOL_ERROR, Result
 from tests.swarming.timeline import Timeline
 from tests.swarming.world import World
 
@@ -31,7 +31,7 @@ PORTS = ("s3", "kafka", "zookeeper", "dynamodb")
 FLAGS = ("--test-cluster", f"--saga-urls=http://{CLIENTS_ADDRESS}:*")
 # No episode begins after so long.
 EPISODES_SECONDS = 130
-# Health must report a member that does nothing within so long.
+# Health must report a member that does nothing within so much more than the seconds of its fault.
 ALARM_SECONDS = 30
 # Only faults that last so long are checked for that.
 ALARMING_FAULT_SECONDS = 5
@@ -62,6 +62,7 @@ class Run:
         cluster.synod = under_test
         world.timeline.spawn("probe", world.admin.probe)
         world.timeline.spawn("supervise", world.admin.supervise)
+        world.timeline.spawn("watch damage", world.admin.watch_damage)
         if world.plan.shape.copies != world.copies:
             world.admin.run("cluster", "copies", str(world.plan.shape.copies), "--wait")
             world.copies = world.plan.shape.copies
@@ -80,9 +81,9 @@ class Run:
             self.note_pairs(step.name)
             world.timeline.sleep(step.seconds)
             if step.seconds >= ALARMING_FAULT_SECONDS:
-                world.await_progress()
                 if effect.is_total:
-                    world.admin.require_alarm(effect.text, ALARM_SECONDS)
+                    world.require_alarm(effect, ALARM_SECONDS)
+                world.await_progress()
         self.under_way.remove(step.name)
 
     def run_procedure(self, step: Step, faults_over: threading.Event) -> None:
@@ -131,13 +132,16 @@ class Run:
 
 
 def first_failure(world: World) -> BaseException | None:
-    """A panic is the cause of whatever else has failed."""
+    """A panic is the cause of whatever else has failed, and a wrong history counts more than a lack of progress."""
     directory = world.cluster.directory
     try:
         for log in (*directory.glob("*.log"), *directory.glob("drill-*/*.log")):
             check_no_panic(log.stem, log.read_text(errors="replace"))
-    except Violation as panic:
-        return panic
+        failure = world.timeline.failure
+        if failure and (not isinstance(failure, Violation) or failure.promise.depends_on_speed()):
+            world.check_histories()
+    except Violation as violation:
+        return violation
     return world.timeline.failure
 
 
@@ -161,7 +165,7 @@ def result_of(run: Run, failure: BaseException | None) -> Result:
     world = run.world
     is_wrong_data = failure.promise in (Promise.HISTORY, Promise.REPLICAS, Promise.BACKUP)
     if is_wrong_data and world.is_beyond_fault_model and world.admin.alarms:
-        return Result(text=f"beyond the fault model, and reported: {failure}", pairs=pairs)
+        return Result(EXCUSED, str(failure), pairs)
     return Result(failure.promise.value, str(failure), pairs)
 
 

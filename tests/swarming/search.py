@@ -3,6 +3,7 @@
 import contextlib
 import dataclasses
 import datetime
+import itertools
 import os
 import pathlib
 import shutil
@@ -39,17 +40,21 @@ class Search:
         self.processes: set[subprocess.Popen[bytes]] = set()
         self.is_aborted = False
 
-    def directory_of(self, plan: Plan, suffix: str = "") -> pathlib.Path:
-        return self.directory / f"seed-{plan.seed}{suffix}"
+    def new_directory(self, plan: Plan) -> pathlib.Path:
+        """It never replaces the evidence of an earlier run."""
+        for number in itertools.count(1):
+            directory = self.directory / (f"seed-{plan.seed}" if number == 1 else f"seed-{plan.seed}.{number}")
+            with contextlib.suppress(FileExistsError):
+                directory.mkdir()
+                break
+        return directory
 
-    def run(self, plan: Plan, suffix: str = "") -> Result:
+    def run(self, plan: Plan) -> Result:
         if plan.needs_block_devices():
             need_root()
             need("mkfs.ext4", "fsfreeze")
         old_release = old_release_for(plan)
-        directory = self.directory_of(plan, suffix)
-        shutil.rmtree(directory, ignore_errors=True)
-        directory.mkdir()
+        directory = self.new_directory(plan)
         (directory / PLAN_FILE).write_text(plan.to_json())
 
         began = datetime.datetime.now(datetime.UTC)
@@ -65,10 +70,12 @@ class Search:
         result = dataclasses.replace(result, seed=plan.seed, synod=self.synod, seconds=time.monotonic() - started,
                                      began=began.isoformat(timespec="seconds"))
 
+        if result.verdict == PASSED and not self.keeps_data:
+            shutil.rmtree(directory)
+        else:
+            result.evidence = str(directory)
         with open(self.directory / RECORD_FILE, "a") as record:
             record.write(result.to_json() + "\n")
-        if result.verdict == PASSED and not result.text and not self.keeps_data:
-            shutil.rmtree(directory)
         return result
 
     def run_process(self, directory: pathlib.Path, old_release: str) -> None:

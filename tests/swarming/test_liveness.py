@@ -55,13 +55,19 @@ def test_health_that_stays_bad(world: World) -> None:
     report(world, '{"kind": "no-leader", "text": "keys"}', 1)
     with caught("no-leader", Promise.HEALING):
         world.await_health()
-    world.admin.require_alarm("a kill", seconds=0)
+
+
+def test_health_that_names_another_member(world: World) -> None:
+    report(world, '{"kind": "member-down", "text": "Member n1 is down."}', 1)
+    world.require_alarm(Effect("a kill", frozenset(["n1"])), seconds=0)
+    with caught("misses for 0 s: a kill", Promise.HEALTH):
+        world.require_alarm(Effect("a kill", frozenset(["n2"])), seconds=0)
 
 
 def test_health_that_misses_a_fault(world: World) -> None:
     report(world, "", 0)
-    with caught("healthy after 0 s of: a kill", Promise.HEALTH):
-        world.admin.require_alarm("a kill", seconds=0)
+    with caught("misses for 0 s: a kill", Promise.HEALTH):
+        world.require_alarm(Effect("a kill", frozenset(["n1"])), seconds=0)
     with caught("not all nodes run", Promise.HEALING):
         world.await_health()
 

@@ -1,14 +1,17 @@
 """What seeds draw, and a short plan on real nodes."""
 
 import itertools
+import pathlib
 
 import pytest
 
+from tests.harness.checks import expect_in_time
+from tests.harness.processes import end_of
 from tests.harness.run import Run
 from tests.swarming import parts
 from tests.swarming.plan import Episode, Plan, Shape, Step, disturbance, draw
 from tests.swarming.results import PASSED, Result, possible_pairs, recorded, report
-from tests.swarming.search import Search
+from tests.swarming.search import RUN_SECONDS_MAX, Search
 
 pytestmark = pytest.mark.smoke
 
@@ -41,10 +44,16 @@ def test_the_report_names_the_pairs() -> None:
     assert "\nkeys\n  has met: pause\n  has not met: add_member, " in text
 
 
+@pytest.mark.alone
+@pytest.mark.timeout(RUN_SECONDS_MAX + 120)
 def test_short_plan(run: Run) -> None:
     """Every workload, with TLS and users, through a kill, cut links and backups."""
     episodes = (Episode((Step("kill", seconds=1), Step("cut_links", seconds=2), Step("restore_drill"))),)
     plan = Plan(1, Shape(consensus=run.consensus, is_secure=True), tuple(parts.workloads()), episodes)
     result = Search(run.synod, run.directory).run(plan)
+    if result.evidence:
+        for name in ("timeline.txt", "errors.txt", "run.txt"):
+            print(end_of(pathlib.Path(result.evidence, name)))
+    expect_in_time(not result.depends_on_speed(), result.text)
     assert result.verdict == PASSED, result.text
     assert ("cut_links", "keys") in recorded(run.directory)[0].pairs

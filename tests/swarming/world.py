@@ -1,8 +1,10 @@
 """All that workloads, faults and procedures act on."""
 
 import contextlib
+import json
 import pathlib
 import random
+import re
 import time
 from collections.abc import Callable, Iterator
 
@@ -60,6 +62,11 @@ class World:
     def await_health(self) -> None:
         self.admin.await_health()
         self.recovering.clear()
+        # Once the damaged member is replaced, it excuses nothing more.
+        if self.is_beyond_fault_model and not self.machines.damaged() and not self.has_faults:
+            self.check_histories()
+            self.is_beyond_fault_model = False
+            self.admin.alarms = 0
 
     @contextlib.contextmanager
     def affected(self, effect: Effect) -> Iterator[None]:
@@ -94,6 +101,19 @@ class World:
         during = [effect.text for effect in list(self.effects)]
         self.timeline.retry(f"clients go on during {during}", have_progressed)
 
+    def require_alarm(self, effect: Effect, seconds: float) -> None:
+        """Health names the members that do nothing. Without an able majority, it need only not pass."""
+        def is_reported() -> bool:
+            ended = self.admin.attempt("cluster", "health", seconds=5)
+            texts = " ".join(finding["text"] for finding in json.loads(ended.stdout or "{}").get("findings", []))
+            is_named = effect.unable <= set(re.findall(r"\w+", texts))
+            return ended.returncode != 0 and (is_named or not self.has_able_majority())
+
+        deadline = time.monotonic() + seconds
+        while not is_reported():
+            require(time.monotonic() < deadline, f"health misses for {seconds} s: {effect.text}", Promise.HEALTH)
+            self.timeline.sleep(1)
+
     def restart_all(self, chance: random.Random, binary: str | None = None) -> None:
         for name in chance.sample(self.cluster.members, len(self.cluster.members)):
             with self.taking_down(name, "restart"):
@@ -115,16 +135,17 @@ class World:
     def histories(self) -> dict[str, History]:
         return {name: workload.history for name, workload in self.workloads.items()}
 
-    def state_of(self, name: str, cluster: Cluster, node: str) -> State:
+    def state_of(self, name: str, cluster: Cluster, node: str, promise: Promise = Promise.HEALING) -> State:
         def read() -> State:
             with Client(cluster, node, random.Random(0)) as client:
                 return self.workloads[name].state(client)
 
         with naming(name):
-            return self.timeline.retry(f"{node} serves the data of {name}", read, Promise.HEALING)
+            return self.timeline.retry(f"{node} serves the data of {name}", read, promise)
 
     def states(self, cluster: Cluster) -> dict[str, State]:
-        return {name: self.state_of(name, cluster, cluster.members[0]) for name in self.workloads}
+        """Of a cluster that has returned to an earlier state. Data that it cannot serve is lost."""
+        return {name: self.state_of(name, cluster, cluster.members[0], Promise.BACKUP) for name in self.workloads}
 
     def for_each_workload(self, what: str, work: Callable[[parts.Workload, Client], None]) -> None:
         def attempt() -> None:
@@ -147,7 +168,7 @@ class World:
     def check_histories(self) -> None:
         for name, history in self.histories().items():
             with naming(name):
-                check_linearizable(history)
+                check_linearizable(history.so_far())
 
     def settle(self) -> None:
         """Ends the sessions in a healthy cluster, and checks all that they have done."""

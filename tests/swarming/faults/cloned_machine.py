@@ -1,9 +1,10 @@
-"""A copy of a running machine starts at another address. The original must go on."""
+"""A copy of a running machine starts at another address. It must stop, and the original must go on."""
 
 import contextlib
 import random
 from collections.abc import Iterator
 
+from tests.harness.checks import expect
 from tests.swarming.disks import copy_contents
 from tests.swarming.machines import CLONE_HOST, LOST_CODES
 from tests.swarming.parts import Effect, Fault
@@ -33,4 +34,6 @@ class ClonedMachine(Fault):
             cluster.launch(CLONE_HOST, cluster.binaries[name], f"--name={name}", *listed)
             machines.excuses[CLONE_HOST] |= LOST_CODES
             yield Effect(f"a clone of {name} starts", frozenset([name]))
+            if not world.is_disturbed_twice:
+                world.timeline.retry("the clone stops", lambda: expect(not machines.is_running(CLONE_HOST), "it runs"))
             machines.wipe(CLONE_HOST)

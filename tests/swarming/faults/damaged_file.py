@@ -5,6 +5,7 @@ import random
 from collections.abc import Iterator
 
 from tests.harness import damage
+from tests.harness.cluster import CANNOT_START
 from tests.swarming.machines import LOST_CODES
 from tests.swarming.parts import Effect, Fault
 from tests.swarming.world import World
@@ -28,6 +29,8 @@ class DamagedFile(Fault):
                 files = damage.largest_of_each_kind(directory)
                 file = files[chance.choice(sorted(files))]
                 how(directory / file)
+            if file.parts[0] == "pki":
+                machines.excuses[name].add(CANNOT_START)
             if file.parts[0] == "log":
                 world.is_beyond_fault_model = True
         yield Effect(f"{how.__name__} {file} of {name}, which {'is down' if is_down else 'runs'}", frozenset([name]))

@@ -4,7 +4,7 @@ import contextlib
 import random
 from collections.abc import Iterator
 
-from tests.harness.cluster import DISK_FAILED
+from tests.swarming.machines import DISK_CODES
 from tests.swarming.parts import Effect, Fault
 from tests.swarming.world import World
 
@@ -15,7 +15,7 @@ class FailingDisk(Fault):
     @contextlib.contextmanager
     def inject(self, world: World, chance: random.Random) -> Iterator[Effect]:
         with world.machines.victims(chance) as (name,):
-            world.machines.excuses[name].add(DISK_FAILED)
+            world.machines.excuses[name] |= DISK_CODES
             world.machines.disk(name).fail()
             yield Effect(f"the disk of {name} fails", frozenset([name]), is_total=True)
             world.machines.kill(name)

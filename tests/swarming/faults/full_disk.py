@@ -4,8 +4,8 @@ import contextlib
 import random
 from collections.abc import Iterator
 
-from tests.harness.cluster import DISK_FAILED
 from tests.harness.s3 import MIB
+from tests.swarming.machines import DISK_CODES
 from tests.swarming.parts import Effect, Fault
 from tests.swarming.world import World
 
@@ -20,5 +20,5 @@ class FullDisk(Fault):
         free_bytes = chance.choice(FREE_BYTES)
         with world.machines.victims(chance) as (name,), world.machines.disk(name).filled(free_bytes):
             if free_bytes < 100 * MIB:
-                world.machines.excuses[name].add(DISK_FAILED)
+                world.machines.excuses[name] |= DISK_CODES
             yield Effect(f"the disk of {name} has {free_bytes // MIB} MiB left", frozenset([name]))

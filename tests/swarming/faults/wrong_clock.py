@@ -22,5 +22,6 @@ class WrongClock(Fault):
         if not world.cluster.has_tls and chance.random() < 0.5:
             seconds = -seconds
         world.cluster.shift(seconds / DAY_SECONDS, name)
-        yield Effect(f"the clock of {name} jumps by {seconds} s")
+        # Without a majority of right clocks, nothing expires.
+        yield Effect(f"the clock of {name} jumps by {seconds} s", frozenset([name]))
         world.cluster.shift(0, name)

@@ -1,4 +1,4 @@
-"""Two of three machines are lost for good. The survivor is recovered, as docs/guides/recovery.md says."""
+"""All machines but one are lost for good. The survivor is recovered, as docs/guides/recovery.md says."""
 
 import random
 import threading
@@ -11,6 +11,7 @@ from tests.swarming.world import World
 
 class Recover(Procedure):
     loses_member = True
+    runs_alone = True
 
     @classmethod
     def fits(cls, shape: Shape) -> bool:
@@ -18,11 +19,11 @@ class Recover(Procedure):
 
     def run(self, world: World, chance: random.Random, faults_over: threading.Event) -> None:
         cluster = world.cluster
-        world.timeline.wait(faults_over.is_set)
-        intact = [name for name in cluster.members if name not in world.machines.damaged()]
         # A larger cluster has data that the survivor lacks.
-        if len(cluster.members) > world.copies:
-            return
+        for name in cluster.members[world.copies:]:
+            world.admin.remove(name)
+            world.await_health()
+        intact = [name for name in cluster.members if name not in world.machines.damaged()]
         # Every member then has all data, so nothing may be lost.
         world.settle()
         world.await_health()

@@ -13,10 +13,10 @@ from tests.swarming.world import World
 
 class RevertCluster(Procedure):
     loses_member = True
+    runs_alone = True
 
     def run(self, world: World, chance: random.Random, faults_over: threading.Event) -> None:
         machines = world.machines
-        world.timeline.wait(faults_over.is_set)
         world.await_health()
         members = world.cluster.members
         with machines.claiming(*members):

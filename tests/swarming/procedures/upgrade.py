@@ -12,6 +12,7 @@ class Upgrade(Procedure):
         old = world.machines.binaries[world.cluster.members[0]]
         world.restart_all(chance, world.cluster.synod)
         if chance.random() < 0.5:
+            world.await_health()
             name = chance.choice(world.cluster.members)
             with world.taking_down(name, "downgrade"):
                 world.admin.restart(name, old)

@@ -2,6 +2,7 @@
 
 from tests.checkers.history import NotDone, State, Value
 from tests.checkers.payloads import payload
+from tests.checkers.verdicts import require
 from tests.harness.s3 import KIB
 from tests.swarming.clients import Client
 from tests.swarming.etcd import Etcd, encoded, value_in
@@ -37,11 +38,14 @@ class Keys(RegisterWorkload):
             old = self.etcd(client).get(PREFIX + name)
             condition = {"key": key, "target": "MOD", "mod_revision": old["mod_revision"] if old else 0}
             value = self.new_value()
-            put = {"request_put": {"key": key, "value": encoded(payload(value))}}
+            put = {"request_put": {"key": key, "value": encoded(payload(value)), "prev_kv": True}}
             with self.history.reading(client.node) as found, self.history.writing({name: value}, client.node):
-                if not self.etcd(client).call("kv/txn", compare=[condition], success=[put]).get("succeeded"):
+                result = self.etcd(client).call("kv/txn", compare=[condition], success=[put])
+                if not result.get("succeeded"):
                     raise NotDone("another client was first")
                 found[name] = value_in(old) if old else None
+            replaced = result["responses"][0]["response_put"].get("prev_kv", {}).get("mod_revision", 0)
+            require(replaced == condition["mod_revision"], f"a swap with {condition} has replaced revision {replaced}")
             yield
 
     def state(self, client: Client) -> State:
