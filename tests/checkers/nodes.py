@@ -24,9 +24,13 @@ def check_verified(report: Any) -> None:
     require(not differing, f"replicas differ: {differing}", Promise.REPLICAS)
 
 
-def leaks(before: Mapping[str, int], after: Mapping[str, int]) -> dict[str, int]:
-    """The kinds of records that have grown, from before any data was written to after all of it was deleted."""
+def leaks(before: Mapping[str, int], after: Mapping[str, int], new_members: int = 0) -> dict[str, int]:
+    """The kinds of records that have grown, from before any data was written to after all of it was deleted.
+
+    Each member leaves a record for good, and so does its broker.
+    """
     def allowed(kind: str) -> int:
-        return before.get(kind, 0) + (LEFTOVER_EVENTS_MAX if kind.endswith(EVENTS) else LEFTOVER_RECORDS_MAX)
+        leftovers = LEFTOVER_EVENTS_MAX if kind.endswith(EVENTS) else LEFTOVER_RECORDS_MAX
+        return before.get(kind, 0) + leftovers + new_members
 
     return {kind: count for kind, count in after.items() if count > allowed(kind)}

@@ -38,6 +38,7 @@ class Admin:
         self.changing_members = threading.RLock()
         # How often the cluster has said that a member's data is not to be trusted.
         self.alarms = 0
+        self.new_members = 0
 
     # Commands
 
@@ -188,6 +189,7 @@ class Admin:
     def launch_new(self, name: str) -> None:
         self.machines.disk(name)
         self.until(f"{name} is enlisted", lambda: self.enlist(name))
+        self.new_members += 1
         if name not in self.cluster.members:
             self.cluster.members = [*self.cluster.members, name]
         if not self.cluster.has_builtin_ca:

@@ -69,7 +69,7 @@ def delete_everything(world: World, records_before: dict[str, int]) -> None:
         # Deleted data is kept for a time, and so is the history of its deletion.
         admin.once("cluster", "clock", "step", CLOCK_STEP)
         compact_history(world)
-        left = leaks(records_before, count_records(world))
+        left = leaks(records_before, count_records(world), admin.new_members)
         expect(not left, f"these records stay: {left}")
 
     def has_no_chunks() -> None:
