@@ -4,6 +4,7 @@ import contextlib
 import random
 import time
 
+from tests.harness.checks import expect
 from tests.swarming.admin import Admin
 from tests.swarming.clients import Client
 from tests.swarming.libraries import request_errors
@@ -31,6 +32,8 @@ class SessionRunner:
         # When the last step that succeeded had begun.
         self.progressed_at = 0.0
         self.last_error = ""
+        # It begins its session again after this step.
+        self.is_outdated = False
         self.thread = admin.timeline.spawn(self.name, self.run)
 
     def choose_node(self, has_failed: bool) -> None:
@@ -51,12 +54,13 @@ class SessionRunner:
                 self.admin.timeline.sleep(PAUSE_AFTER_ERROR_SECONDS)
 
     def run_session(self) -> None:
+        self.is_outdated = False
         with self.client, contextlib.closing(self.session(self.client)) as steps:
             began = time.monotonic()
             for _ in steps:
                 self.progressed_at = began
                 self.successes += 1
-                if self.client.stops.is_set():
+                if self.client.stops.is_set() or self.is_outdated:
                     return
                 self.admin.timeline.sleep(self.chance.uniform(0, 2 * self.pause_seconds))
                 self.choose_node(has_failed=False)
@@ -88,6 +92,13 @@ class Sessions:
             runner.client.stops.set()
         self.admin.timeline.wait(lambda: not any(runner.thread.is_alive() for runner in runners))
         self.admin.timeline.note("successes: " + ", ".join(f"{it.name} {it.successes}" for it in runners))
+
+    def restart(self) -> None:
+        """For settings that a library reads only once."""
+        for runner in self.runners:
+            runner.is_outdated = True
+        self.admin.until("the clients have restarted",
+                         lambda: expect(not any(it.is_outdated for it in self.runners), "some are within a step"))
 
     def stuck_since(self, moment: float) -> list[SessionRunner]:
         return [runner for runner in self.runners if runner.progressed_at < moment]

@@ -34,5 +34,6 @@ class RotateCas(Procedure):
         admin = world.admin
         admin.run("ca", "rotate")
         admin.until("clients have both CAs", distribute)
+        world.sessions.restart()
         admin.until("the rotation is finished", finish)
         admin.until("clients have the new CA", distribute)
