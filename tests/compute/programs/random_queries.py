@@ -1,4 +1,5 @@
-"""Draws queries over the tables `t` and `u`. They avoid the differences of dialect in docs/reference/sql.md.
+"""Draws expressions with awkward values, in fixed forms of queries over the tables `t` and `u`. They avoid the
+differences of dialect in docs/reference/sql.md.
 
 In a template, `<int>` is a random expression of that type, and `<op>` one of `WORDS`. `wide(x)` is x for Synod, and a
 decimal for the judges, which so know the result that Synod must return unless it reports an overflow.
@@ -6,6 +7,8 @@ decimal for the judges, which so know the result that Synod must return unless i
 
 import random
 import re
+
+from tests.compute.programs.drawn import Query
 
 ZONES = ["UTC", "Europe/Berlin", "America/New_York", "Asia/Kolkata", "Australia/Lord_Howe", "America/Sao_Paulo"]
 COLUMNS = {"int": ["id", "g", "small", "i", "big"], "dec": ["price", "huge"], "float": ["f", "r"], "text": ["s", "tag"],
@@ -117,8 +120,8 @@ QUERIES = [
 ]
 
 
-def query(chance: random.Random) -> str:
-    return filled(chance, chance.choice(QUERIES), "a", chance.choice([1, 1, 2, 2, 3]))
+def query(chance: random.Random) -> Query:
+    return Query(filled(chance, chance.choice(QUERIES), "a", chance.choice([1, 1, 2, 2, 3])))
 
 
 def filled(chance: random.Random, template: str, tables: str, depth: int) -> str:
