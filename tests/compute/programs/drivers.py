@@ -22,7 +22,7 @@ def response(connection: Any, statement: str, is_binary: bool) -> object:
     try:
         if statement.startswith("COPY"):
             with connection.cursor().copy(statement) as copy:
-                return b"".join(copy)
+                return [bytes(message) for message in copy]
         result = connection.execute(statement, binary=is_binary).pgresult
     except psycopg.Error as error:
         return error.sqlstate, error.diag.statement_position if error.sqlstate == "42601" else None

@@ -66,4 +66,9 @@ SELECT count(*) FROM (VALUES (0::float8), (0) EXCEPT ALL VALUES (0::float8), ('-
 DROP VIEW IF EXISTS x
 COPY (SELECT 'a,b' AS "x,", '' AS y, NULL AS z, E'"\n' AS w) TO STDOUT WITH CSV HEADER
 COPY (SELECT E'a\t\\|' AS x, NULL AS z) TO STDOUT (DELIMITER '|')
+COPY (SELECT 1::smallint, 2::int, 3::bigint, 0.5::real, 0.1::float8, -1.50::numeric(9, 2), true, 'é', NULL::int, '\x00ff'::bytea) TO STDOUT WITH BINARY
+COPY (SELECT DATE '2025-01-02', TIME '09:30', TIMESTAMP '1999-01-01', TIMESTAMPTZ '2025-01-01 00:00Z', INTERVAL '1 month 2 days 3 hours') TO STDOUT (FORMAT binary)
+COPY (SELECT ARRAY[x, NULL], ARRAY['a'], ARRAY[DATE '2025-01-02'] FROM generate_series(1::bigint, 3) x) TO STDOUT (FORMAT "binary")
+COPY (SELECT 1::int WHERE false) TO STDOUT BINARY
+COPY (SELECT 1::int) TO STDOUT (FORMAT binary, HEADER)
 ;

@@ -14,8 +14,15 @@ const ESCAPES: [(u8, u8); 7] = [
     (b'\r', b'r'),
 ];
 
+/// How the binary format begins: its signature, no flags, and no extension.
+pub(crate) const BINARY_HEADER: &[u8] = b"PGCOPY\n\xff\r\n\0\0\0\0\0\0\0\0\0";
+
+/// How the binary format ends: a row of -1 values.
+pub(crate) const BINARY_TRAILER: &[u8] = b"\xff\xff";
+
 #[derive(Clone, Debug, Default)]
 pub(crate) struct CopyFormat {
+    pub(crate) is_binary: bool,
     pub(crate) is_csv: bool,
     pub(crate) has_header: bool,
     pub(crate) is_for_spreadsheet: bool,
@@ -28,8 +35,8 @@ pub(crate) struct CopyFormat {
 
 impl CopyFormat {
     /// Takes the options in parentheses, or in the older form without them.
-    pub(crate) fn parse(words: &mut Words<'_>) -> Result<Self> {
-        let mut format = Self::default();
+    pub(crate) fn parse(words: &mut Words<'_>, is_binary: bool) -> Result<Self> {
+        let mut format = Self { is_binary, ..Self::default() };
         let flag = |words: &mut Words<'_>| {
             words.take_any(&["true", "on", "1"]) || !words.take_any(&["false", "off", "0"])
         };
@@ -55,7 +62,10 @@ impl CopyFormat {
             let option = words.value()?;
             words.take("as");
             match &*option {
-                "csv" | "text" => format.is_csv = option == "csv",
+                "binary" | "csv" | "text" => {
+                    format.is_binary = option == "binary";
+                    format.is_csv = option == "csv";
+                }
                 "header" => format.has_header = flag(words),
                 "spreadsheet" => format.is_for_spreadsheet = flag(words),
                 "delimiter" => format.delimiter = byte(words)?,
@@ -67,12 +77,28 @@ impl CopyFormat {
                 }
                 _ => {
                     return Err(Error::unsupported(format!(
-                        "this use of \"{option:.60}\" in COPY is not supported: there are the formats text and csv, in UTF-8"
+                        "this use of \"{option:.60}\" in COPY is not supported: there are the formats text, csv and binary, in UTF-8"
                     )));
                 }
             }
         }
+        if format.is_binary {
+            format.refuse_options_of_text()?;
+        }
         Ok(format)
+    }
+
+    /// The SQLSTATEs are PostgreSQL's.
+    fn refuse_options_of_text(&self) -> Result<()> {
+        const REFUSAL: &str = "the binary format of COPY takes no other options: remove them";
+        if self.delimiter.is_some() || self.null.is_some() {
+            return Err(Error::syntax(REFUSAL));
+        }
+        let has_quotes = self.quotes_all || self.quote.is_some() || self.escape.is_some();
+        if has_quotes || self.has_header || self.is_for_spreadsheet {
+            return Err(Error::unsupported(REFUSAL));
+        }
+        Ok(())
     }
 
     pub(crate) fn header<'a>(&self, names: impl Iterator<Item = &'a str>) -> Vec<u8> {

@@ -179,11 +179,13 @@ impl Source<'_> {
     }
 
     fn copy(&mut self, words: &mut Words<'_>) -> Result<Statement> {
+        // The oldest syntax: COPY BINARY table TO STDOUT.
+        let begins_with_binary = !Words(words.0).take("binary to") && words.take("binary");
         let Some(end) = words.0.windows(2).rposition(|it| Words(it).take("to stdout")) else {
             return Ok(Statement::Write);
         };
-        let (source, format) =
-            (&words.0[..end], CopyFormat::parse(&mut Words(&words.0[end + 2..]))?);
+        let source = &words.0[..end];
+        let format = CopyFormat::parse(&mut Words(&words.0[end + 2..]), begins_with_binary)?;
         let opening = source
             .iter()
             .position(|it| it.token == Token::LParen)
@@ -270,7 +272,7 @@ proptest::proptest! {
     #![proptest_config(crate::seeded())]
 
     #[test]
-    fn no_text_panics(text in r"(copy|declare|fetch|set|show|select)( (\(|\)|;|,|'|é|\$1|\n|-|1|for|to stdout|csv|delimiter|''|x)){0,8}") {
+    fn no_text_panics(text in r"(copy|declare|fetch|set|show|select)( (\(|\)|;|,|'|é|\$1|\n|-|1|for|to stdout|csv|binary|delimiter|''|x)){0,8}") {
         _ = parse(&text);
     }
 }

@@ -1,6 +1,6 @@
 //! Sends the description and the rows of a result.
 
-use bytes::BytesMut;
+use bytes::{BufMut, BytesMut};
 use datafusion::arrow::array::{Array, RecordBatch};
 use datafusion::arrow::datatypes::Schema;
 use pgwire::messages::PgWireBackendMessage as Response;
@@ -11,7 +11,7 @@ use synod_compute::sql::postgres::{column_name, postgres_type, type_modifier, ty
 
 use super::Session;
 use crate::answer::Answer;
-use crate::copy::CopyFormat;
+use crate::copy::{BINARY_HEADER, BINARY_TRAILER, CopyFormat};
 use crate::error::{Error, Result, notice};
 use crate::values::{self, Encoded};
 
@@ -89,11 +89,39 @@ impl Session<'_> {
         format: &CopyFormat,
     ) -> Result<usize> {
         let schema = answer.schema(self.client).await?;
-        self.send(&Response::CopyOutResponse(CopyOutResponse::new(
-            0,
-            column_count(&schema)?,
-            vec![0; schema.fields().len()],
-        )))?;
+        let code = i8::from(format.is_binary);
+        let codes = vec![code.into(); schema.fields().len()];
+        let count = column_count(&schema)?;
+        self.send(&Response::CopyOutResponse(CopyOutResponse::new(code, count, codes)))?;
+        if format.is_binary {
+            self.copy_binary(answer, count).await
+        } else {
+            self.copy_text(answer, format).await
+        }
+    }
+
+    /// Drivers expect the header in the message of the first row, or in that of the trailer.
+    async fn copy_binary(&mut self, answer: &mut Answer, column_count: i16) -> Result<usize> {
+        let binary = Formats(vec![1]);
+        let mut unsent_header = BINARY_HEADER;
+        let mut sent = 0;
+        while let Some(rows) = answer.rows(self.client, usize::MAX).await? {
+            let message = |columns: &[Encoded], row| {
+                let mut data = BytesMut::from(std::mem::take(&mut unsent_header));
+                data.put_i16(column_count);
+                row_of(columns, row).for_each(|value| values::put_with_length(&mut data, value));
+                Response::CopyData(CopyData::new(data.freeze()))
+            };
+            sent += self.send_each(&rows, &binary, message).await?;
+        }
+        let end = [unsent_header, BINARY_TRAILER].concat();
+        self.send(&Response::CopyData(CopyData::new(end.into())))?;
+        self.send(&Response::CopyDone(CopyDone::new()))?;
+        Ok(sent)
+    }
+
+    async fn copy_text(&mut self, answer: &mut Answer, format: &CopyFormat) -> Result<usize> {
+        let schema = answer.schema(self.client).await?;
         let message = |line: Vec<u8>| Response::CopyData(CopyData::new(line.into()));
         let marked = |rows: RecordBatch| {
             if format.is_for_spreadsheet { spreadsheet::as_text(&rows) } else { Ok(rows) }
@@ -134,7 +162,7 @@ impl Session<'_> {
         &mut self,
         rows: &RecordBatch,
         formats: &Formats,
-        message: impl Fn(&[Encoded], usize) -> Response,
+        mut message: impl FnMut(&[Encoded], usize) -> Response,
     ) -> Result<usize> {
         let zone = self.transaction.settings().zone()?;
         let columns: Vec<_> = rows
