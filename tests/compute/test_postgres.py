@@ -30,6 +30,14 @@ JOIN = ("SELECT c.name, k.value AS tier, sum(o.total) AS total FROM customers c 
         "JOIN items('logins') l ON l.id = c.id "
         "JOIN keys('tiers/') k ON k.key = 'tiers/' || c.id GROUP BY 1, 2 HAVING sum(o.total) >")
 ENDLESS = "SELECT max(value % 7) FROM generate_series(1, 1000000000000)"
+SALES_COLUMNS = ("id BIGINT, item TEXT, quantity INT, price DECIMAL(9, 2), weight DOUBLE PRECISION, is_paid BOOLEAN, "
+                 "day DATE, time TIMESTAMP")
+SALES = """id,item,quantity,price,weight,is_paid,day,time
+1,bolt,1,9.99,0.5,true,2025-01-01,2025-01-01 09:30:00
+2,nut,5,90.00,1,false,2025-01-02,2025-01-02 10:00:00
+3,bolt,,100.00,2.25,true,2025-01-02,2025-01-02 23:30:00
+4,screw,-2,25.50,4,true,2025-03-01,2025-03-01 10:00:00
+"""
 
 
 @contextlib.contextmanager
@@ -111,6 +119,17 @@ def test_parity(run: Run) -> None:
     """Values in both formats, transactions, cursors, COPY and errors are those of a real PostgreSQL."""
     with run.cluster(size=1, ports=("s3", "postgres")) as cluster, postgresql(run.directory) as judge:
         run_program("drivers", "parity", postgres_url(cluster), judge)
+
+
+def test_parameters(run: Run) -> None:
+    """Parameters without a type get PostgreSQL's types and rows at every position, in both formats."""
+    with run.cluster(size=1, ports=("s3", "postgres")) as cluster, postgresql(run.directory) as judge:
+        store(cluster, f"s3://{BUCKET}/sales.csv", SALES.encode())
+        sql(cluster, f"CREATE EXTERNAL TABLE sales ({SALES_COLUMNS}) STORED AS CSV LOCATION 's3://{BUCKET}/sales.csv'")
+        copy = f"\\copy sales FROM '{run.directory}/sales.csv' CSV HEADER"
+        (run.directory / "sales.csv").write_text(SALES)
+        assert psql(judge, f"CREATE TABLE sales ({SALES_COLUMNS})", copy) == "CREATE TABLE\nCOPY 4\n"
+        run_program("parameters", postgres_url(cluster), judge)
 
 
 def test_cancellation(run: Run) -> None:

@@ -30,6 +30,12 @@ impl Error {
         Self { code: Code::InvalidArgument, text: text.into() }
     }
 
+    /// Whether a client gets this as an invalid request.
+    #[must_use]
+    pub fn is_invalid(&self) -> bool {
+        matches!(self.code, Code::InvalidArgument | Code::NotFound)
+    }
+
     /// A name stands for no file. Clients get this as an invalid request.
     pub fn not_found(text: impl Into<String>) -> Self {
         Self { code: Code::NotFound, text: text.into() }

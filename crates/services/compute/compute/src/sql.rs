@@ -12,6 +12,7 @@ mod chains;
 mod copy;
 mod define;
 mod definition;
+mod frames;
 mod items;
 mod key_scan;
 mod keys;
@@ -104,6 +105,11 @@ async fn run_in(
     replies: &Replies,
 ) -> Result<(), Status> {
     let last = match client {
+        Some(client) if postgres::parameters::are_open(client) => {
+            let described = postgres::parameters::describe(session, text, client);
+            let schema = off_engine_threads(Box::pin(described)).await?;
+            return answer(session, &RecordBatch::new_empty(schema.into()), replies).await;
+        }
         Some(client) => off_engine_threads(postgres::prepare(session, text, client)).await?,
         None => off_engine_threads(define_all(session, text, id)).await?,
     };
@@ -116,9 +122,9 @@ async fn run_in(
             Some(rows) => rows,
             None if client.is_some_and(|it| it.describes) => {
                 let described = off_engine_threads(async {
-                    session.plan(last).await.and_then(|it| postgres::describe(session, it))
+                    session.plan(last).await.and_then(|plan| session.with_final_types(plan))
                 });
-                RecordBatch::new_empty(described.await?.into())
+                RecordBatch::new_empty(described.await?.schema().inner().clone())
             }
             None => {
                 let plan = off_engine_threads(session.plan(last)).await?;
@@ -126,9 +132,13 @@ async fn run_in(
             }
         },
     };
+    answer(session, &rows, replies).await
+}
+
+async fn answer(session: &Session, rows: &RecordBatch, replies: &Replies) -> Result<(), Status> {
     let mut writer = AnswerWriter::begin(&rows.schema(), &session.zone()?, replies.clone()).await?;
     if rows.num_rows() > 0 {
-        writer.send(&rows).await?;
+        writer.send(rows).await?;
     }
     writer.end().await
 }

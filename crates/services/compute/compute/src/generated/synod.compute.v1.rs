@@ -238,8 +238,8 @@ pub struct PostgresStatement {
     /// The expressions that replace $1, $2 and so on. An empty one replaces nothing.
     #[prost(string, repeated, tag = "1")]
     pub parameters: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// Returns no rows, and only the schema. Its metadata has the OID of each parameter's type that
-    /// follows from the statement, under a name such as $1.
+    /// Returns no rows, and only the schema. If a parameter is empty, the schema only has metadata:
+    /// the OID of each parameter's type that follows from the statement, under a name such as $1.
     #[prost(bool, tag = "2")]
     pub describes: bool,
     #[prost(message, repeated, tag = "3")]

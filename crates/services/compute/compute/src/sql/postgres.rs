@@ -1,6 +1,7 @@
 //! Runs the statements of PostgreSQL's clients on the leader. `synod-postgres-server` has the protocol and the connection's state.
 //!
-//! `dialect.rs` rewrites PostgreSQL's names and functions, and `catalog.rs` provides `pg_catalog`.
+//! `dialect.rs` rewrites PostgreSQL's names and functions, `catalog.rs` provides `pg_catalog`, and `parameters.rs` finds the types
+//! of parameters.
 //!
 //! # Invariants
 //! No statement stores a definition or a file.
@@ -9,13 +10,11 @@ mod catalog;
 mod catalog_queries;
 mod columns;
 mod dialect;
+pub(super) mod parameters;
 mod types;
 
 use std::ops::ControlFlow;
 
-use datafusion::arrow::datatypes::Schema;
-use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
-use datafusion::logical_expr::{Expr, LogicalPlan};
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{Select, Statement as Standard, Visit, Visitor};
 
@@ -42,40 +41,37 @@ pub(super) async fn prepare(
     text: &str,
     client: &PostgresStatement,
 ) -> Result<Option<Statement>, Error> {
+    let mut statement = parse(text, client)?;
+    if Effect::of(&statement) == Effect::Definition {
+        return session.set(text, statement).await.map(|()| None);
+    }
+    adapt(session, &mut statement, client).await?;
+    Ok(Some(statement))
+}
+
+/// Refuses a statement that writes.
+fn parse(text: &str, client: &PostgresStatement) -> Result<Statement, Error> {
     let mut statement = parse_postgres(text, &client.parameters)?;
     if !matches!(statement, Statement::Reset(_))
         && standard(&mut statement).is_none_or(|it| Visit::visit(it, &mut Writes).is_break())
     {
         return Err(Error::invalid(READ_ONLY));
     }
-    if Effect::of(&statement) == Effect::Definition {
-        return session.set(text, statement).await.map(|()| None);
-    }
-    if let Some(statement) = standard(&mut statement) {
-        let needs = dialect::rewrite(statement, &session.context)?;
-        Box::pin(catalog::provide(session, needs, &client.settings)).await?;
-    }
-    Ok(Some(statement))
+    Ok(statement)
 }
 
-/// The schema of a plan's rows, with the types of its parameters in the metadata.
-pub(super) fn describe(session: &Session, plan: LogicalPlan) -> Result<Schema, Error> {
-    let mut parameters = plan.get_parameter_types().map_err(Error::of_planning)?;
-    let mut take_cast = |expression: &Expr| {
-        if let Expr::Cast(cast) = expression
-            && let Expr::Placeholder(parameter) = &*cast.expr
-        {
-            parameters.insert(parameter.id.clone(), Some(cast.field.data_type().clone()));
-        }
-        Ok(TreeNodeRecursion::Continue)
-    };
-    plan.apply_with_subqueries(|node| node.apply_expressions(|it| it.apply(&mut take_cast)))?;
-    // The port asks again once every parameter has a type.
-    let plan = if parameters.is_empty() { session.with_final_types(plan)? } else { plan };
-    let types = parameters
-        .into_iter()
-        .filter_map(|(name, found)| Some((name, postgres_type(&found?).oid().to_string())));
-    Ok(plan.schema().as_arrow().clone().with_metadata(types.collect()))
+/// Rewrites a statement in DataFusion's dialect, and adds what it needs of the catalog to the session.
+async fn adapt(
+    session: &mut Session,
+    statement: &mut Statement,
+    client: &PostgresStatement,
+) -> Result<(), Error> {
+    let Some(statement) = standard(statement) else { return Ok(()) };
+    let needs = dialect::rewrite(statement, &session.context)?;
+    if client.describes && !client.parameters.is_empty() {
+        parameters::stand_ins::insert(statement, &session.context)?;
+    }
+    Box::pin(catalog::provide(session, needs, &client.settings)).await
 }
 
 /// Breaks at whatever writes.

@@ -121,7 +121,7 @@ pub(super) fn parse(text: &str) -> Result<Vec<Parsed<'_>>, Error> {
 /// Parses one statement in PostgreSQL's syntax. Each parameter that is not empty is an expression, and replaces its `$1`.
 pub(super) fn parse_postgres(text: &str, parameters: &[String]) -> Result<Statement, Error> {
     let (dialect, mut tokens, mut bytes) = (&PostgreSqlDialect {}, Vec::new(), text.len());
-    for token in tokenize(text, dialect)? {
+    for token in with_limits_for_fetches(tokenize(text, dialect)?) {
         let number = if let Token::Placeholder(name) = &token.token {
             name[1..].parse::<usize>().ok()
         } else {
@@ -146,6 +146,31 @@ pub(super) fn parse_postgres(text: &str, parameters: &[String]) -> Result<Statem
         );
     }
     parse_tokens(tokens, dialect)
+}
+
+/// Turns `FETCH FIRST count ROWS ONLY` into `LIMIT count`. The parser takes only a literal as the count of the former.
+fn with_limits_for_fetches(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
+    use Keyword::{FETCH, FIRST, NEXT, ONLY, ROW, ROWS};
+    let mut rewritten = Vec::with_capacity(tokens.len());
+    // The position of the last FETCH in `rewritten`.
+    let mut start = None;
+    for token in tokens {
+        if keyword(&token) == FETCH {
+            start = Some(rewritten.len());
+        }
+        if keyword(&token) == ONLY
+            && let Some(start) = start.take()
+            && let [_, first, _, .., unit] = &rewritten[start..]
+            && matches!((keyword(first), keyword(unit)), (FIRST | NEXT, ROW | ROWS))
+        {
+            rewritten.pop();
+            rewritten.remove(start);
+            rewritten[start].token = Token::make_keyword("LIMIT");
+        } else {
+            rewritten.push(token);
+        }
+    }
+    rewritten
 }
 
 /// The place and the tokens of a statement.

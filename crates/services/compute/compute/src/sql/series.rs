@@ -8,13 +8,13 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use datafusion::arrow::datatypes::{DataType, SchemaRef, TimeUnit};
 use datafusion::catalog::{Session, TableFunctionArgs, TableProvider};
-use datafusion::common::{DFSchema, plan_err};
+use datafusion::common::{DFSchema, ScalarValue, plan_err};
 use datafusion::error::Result;
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::{Expr, LogicalPlanBuilder, TableType, lit};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
-use datafusion::sql::sqlparser::ast::{ExprWithAlias, FunctionArg, FunctionArgExpr};
+use datafusion::sql::sqlparser::ast::{self, ExprWithAlias, FunctionArg, FunctionArgExpr};
 
 use crate::time::Zone;
 
@@ -40,27 +40,32 @@ fn constant(state: &SessionState, argument: &FunctionArg) -> Result<Expr> {
         )
     };
     let FunctionArg::Unnamed(FunctionArgExpr::Expr(expr)) = argument else { return unsupported() };
-    let Ok(planned) = state.create_logical_expr_from_sql_expr(
-        ExprWithAlias { expr: expr.clone(), alias: None },
-        &DFSchema::empty(),
-    ) else {
-        return unsupported();
-    };
-    let folded = state
-        .optimize(&LogicalPlanBuilder::empty(true).project([planned])?.build()?)?
-        .expressions()
-        .remove(0)
-        .unalias_nested()
-        .data;
-    let Some(value) = folded.as_literal() else { return unsupported() };
+    let Some(value) = value_of(state, expr)? else { return unsupported() };
     let zone = Zone::of_session(state.config_options())?.name();
     Ok(lit(match value.data_type() {
         DataType::Timestamp(_, label) => {
             value.cast_to(&DataType::Timestamp(TimeUnit::Nanosecond, label.map(|_| zone.into())))?
         }
+        // The functions take only a NULL without a type in place of an integer.
+        integer if integer.is_integer() && value.is_null() => ScalarValue::Null,
         integer if integer.is_integer() => value.cast_to(&DataType::Int64)?,
-        _ => value.clone(),
+        _ => value,
     }))
+}
+
+/// Computes an expression with the corrections of plans. `None` if it is not a constant.
+pub(super) fn value_of(
+    state: &SessionState,
+    expression: &ast::Expr,
+) -> Result<Option<ScalarValue>> {
+    let expression = ExprWithAlias { expr: expression.clone(), alias: None };
+    let Ok(planned) = state.create_logical_expr_from_sql_expr(expression, &DFSchema::empty())
+    else {
+        return Ok(None);
+    };
+    let plan = LogicalPlanBuilder::empty(true).project([planned])?.build()?;
+    let folded = state.optimize(&plan)?.expressions().remove(0).unalias_nested().data;
+    Ok(folded.as_literal().cloned())
 }
 
 #[derive(Debug)]

@@ -19,6 +19,7 @@ use futures::future::BoxFuture;
 use synod_files_server::{Definition, Files};
 
 use super::definition::{Create, noun};
+use super::frames;
 use super::limits::VIEW_DEPTH_MAX;
 use super::script::parse;
 use super::settings::is_harmless;
@@ -157,6 +158,7 @@ impl Session {
     /// Also returns the definitions that the statement uses, directly or not.
     async fn plan_any(&mut self, mut statement: Statement) -> Result<(LogicalPlan, Names), Error> {
         syntax::correct(&mut statement)?;
+        frames::compute_offsets(&mut statement, &self.context)?;
         self.functions.replace_calls(&self.scope, &self.context, &mut statement).await?;
         let mut used = Names::new();
         if !matches!(statement, Statement::CreateExternalTable(_)) {

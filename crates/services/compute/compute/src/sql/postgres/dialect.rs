@@ -297,7 +297,7 @@ fn oid_alias(data_type: &DataType) -> Option<&'static str> {
 }
 
 /// What stands for a type that DataFusion does not know by this name.
-fn known_type(data_type: &DataType) -> Option<DataType> {
+pub(super) fn known_type(data_type: &DataType) -> Option<DataType> {
     match data_type {
         DataType::JSON | DataType::JSONB | DataType::Uuid | DataType::CharacterVarying(None) => {
             Some(DataType::Text)
