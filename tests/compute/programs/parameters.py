@@ -1,4 +1,4 @@
-"""Sends parameters without types to Synod and to PostgreSQL, whose URLs are the arguments, and compares the responses."""
+"""Sends parameters without types to Synod and to PostgreSQL, and compares the responses. Takes the two URLs."""
 
 import pathlib
 import sys
@@ -15,6 +15,12 @@ LENIENT = [
     ("SELECT id FROM sales WHERE id = ANY(ARRAY[$1, $2])", "SELECT id FROM sales WHERE id IN ($1, $2)", "2 | 9"),
     ("SELECT min(day + $1) FROM sales", "SELECT min(day + $1::int) FROM sales", "2"),
     ("SELECT id FROM sales WHERE -id > -$1", "SELECT id FROM sales WHERE id < $1", "2"),
+    ("SELECT max(CASE WHEN id > 1 THEN id * 45 ELSE a END) FROM sales, (SELECT $1 AS a) given",
+     "SELECT max(CASE WHEN id > 1 THEN id * 45 ELSE $1 END) FROM sales", "0"),
+    ("SELECT max(coalesce(quantity, a)) FROM sales, (VALUES ($1)) given (a)",
+     "SELECT max(coalesce(quantity, $1)) FROM sales", "10"),
+    ("WITH given AS (SELECT $1 AS a) SELECT id FROM sales UNION SELECT a FROM given ORDER BY 1",
+     "SELECT id FROM sales UNION SELECT $1 ORDER BY 1", "10"),
 ]
 
 
@@ -52,6 +58,8 @@ def in_binary(judge: Any, statement: str, values: Values) -> Values:
 def main(synod_url: str, judge_url: str) -> None:
     lines = pathlib.Path(__file__).with_suffix(".sql").read_text().splitlines()[1:]
     cases = [(statement, statement, values) for statement, values in (line.split(" -- ") for line in lines)]
+    many_ids = "{" + ",".join(map(str, range(-2, 60_000))) + "}"
+    cases.append(("SELECT count(*) FROM sales WHERE id = ANY($1)",) * 2 + (many_ids,))
     differences = []
     with psycopg.connect(synod_url, autocommit=True) as synod, psycopg.connect(judge_url, autocommit=True) as judge:
         judge.execute("SET timezone = 'UTC'")

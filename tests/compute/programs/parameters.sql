@@ -33,6 +33,7 @@ SELECT id FROM sales WHERE id * $1 + $2 > $3 ORDER BY id -- 2 | 1 | 5
 SELECT time + $1, time - $2, (time - day::timestamp) * $3, $4 + (time - time) FROM sales ORDER BY id -- 1 day 2 hours | 2025-01-01 | 1.5 | -1 mon
 SELECT day + $1::int, time - $2::interval FROM sales WHERE time + $2 > $3 ORDER BY id -- 3 | 01:30:00 | 2025-01-02
 SELECT time AT TIME ZONE $1, date_trunc($2, time), to_char(time, $3), date_bin($4, time, $5) FROM sales ORDER BY id -- Asia/Tokyo | month | YYYY-MM | 2 days | 2000-01-01
+SELECT id FROM sales WHERE date_part($1, time) = 2 + 1 AND quantity = ANY($2) -- month | {-2,NULL,5}
 SELECT item || $1, $2 || item, upper($3), length($4), concat(item, $5::text), replace(item, $6, $7) FROM sales ORDER BY id -- 1 | a | b | abc | 2 | t | T
 SELECT substr(item, $1, $2), left(item, $3), lpad(item, $4, $5), split_part(item, $6, $7), repeat(item, $8) FROM sales ORDER BY id -- 2 | 2 | 1 | 7 | * | o | 1 | 2
 SELECT abs($1), sqrt($2), power(weight, $3), round(price, $4)::float8, floor($5), gcd(id, $6) FROM sales ORDER BY id -- -1.5 | 4 | 2 | 1 | 2.5 | 6

@@ -48,14 +48,20 @@ pub(crate) fn expression(oid: u32, value: Option<&[u8]>, is_binary: bool) -> Res
         Some(bytes) if is_binary => literal(single, name, &as_text(single, bytes)?),
         Some(bytes) => literal(single, name, str::from_utf8(bytes).ok()?),
     };
-    let array = |items: Items| match items
-        .iter()
-        .map(|it| one(it.as_deref()))
-        .collect::<Option<Vec<_>>>()?
-        .join(",")
-    {
-        none if none.is_empty() => Some(format!("CAST(ARRAY[] AS {name}[])")),
-        items => Some(format!("ARRAY[{items}]")),
+    let array = |items: Items| {
+        // Lists of ids are long, and a cast of each would take most of a statement's size.
+        let is_integer = matches!(*single, Type::INT2 | Type::INT4 | Type::INT8);
+        let item = |item: &Option<Vec<u8>>| {
+            let plain = item.as_deref().filter(|_| is_integer);
+            plain
+                .and_then(|bytes| integer(single, bytes, is_binary))
+                .or_else(|| one(item.as_deref()))
+        };
+        let listed = items.iter().map(item).collect::<Option<Vec<_>>>()?.join(",");
+        Some(match listed {
+            _ if is_integer || items.is_empty() => format!("CAST(ARRAY[{listed}] AS {name}[])"),
+            _ => format!("ARRAY[{listed}]"),
+        })
     };
     let expression = match value {
         _ if single.oid() == oid => one(value),
@@ -70,6 +76,12 @@ pub(crate) fn expression(oid: u32, value: Option<&[u8]>, is_binary: bool) -> Res
             format!("a parameter is not a valid value of the type {single}, or an array of it with one dimension"),
         )
     })
+}
+
+/// The digits of an integer that is not negative.
+fn integer(of: &Type, bytes: &[u8], is_binary: bool) -> Option<String> {
+    let text = if is_binary { as_text(of, bytes)? } else { str::from_utf8(bytes).ok()?.to_owned() };
+    text.parse::<i64>().ok().filter(|number| *number >= 0).map(|number| number.to_string())
 }
 
 fn literal(of: &Type, name: &str, text: &str) -> Option<String> {

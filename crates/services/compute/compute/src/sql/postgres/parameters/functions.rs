@@ -18,6 +18,7 @@ pub(super) fn fixed_type(function: &str, position: usize, count: usize) -> Optio
         ("to_timestamp", 0, 1) => ast::DataType::DoublePrecision,
         ("date_bin", 0, _) => ast::DataType::Interval { fields: None, precision: None },
         ("encode" | "sha224" | "sha256" | "sha384" | "sha512", 0, _) => ast::DataType::Bytea,
+        ("date_part", 0, _) => ast::DataType::Text,
         _ if function.starts_with("json_") => ast::DataType::Text,
         _ => return None,
     })
@@ -62,6 +63,11 @@ const GENERIC: [(&[&str], &[Shape]); 7] = [
         &[Array],
     ),
 ];
+
+/// Whether a function returns one of its arguments.
+pub(super) fn is_choice(function: &str) -> bool {
+    ["coalesce", "greatest", "least", "nullif", "nvl"].contains(&function)
+}
 
 pub(super) fn shape(function: &str, position: usize) -> Shape {
     match GENERIC.iter().find(|(names, _)| names.contains(&function)) {

@@ -90,10 +90,12 @@ impl Inference {
     }
 
     fn read_node(&mut self, node: &LogicalPlan) -> Result<()> {
-        let schema = merge_schema(&node.inputs());
+        let inputs = node.inputs();
+        let schema = merge_schema(&inputs);
         for expression in node.expressions() {
             expression.transform_up(|part| {
                 self.read(&part, &schema)?;
+                self.read_choice(&part, &schema, &inputs);
                 part.map_children(|operand| self.with_type(operand))
             })?;
         }
@@ -183,8 +185,20 @@ impl Inference {
             Some(subject) => self.combine(conditions.chain([&**subject]), schema),
             None => self.require(conditions, &DataType::Boolean),
         }
-        let results = case.when_then_expr.iter().map(|(_, then)| &**then);
-        self.combine(results.chain(case.else_expr.as_deref()), schema);
+        self.combine(results_of(case), schema);
+    }
+
+    /// A parameter that is a column of a subquery is text in PostgreSQL, which then refuses it in a choice between numbers.
+    /// DataFusion would turn the numbers into text, so the parameter gets their type.
+    fn read_choice(&mut self, expression: &Expr, schema: &DFSchema, inputs: &[&LogicalPlan]) {
+        let choices: Vec<_> = match expression {
+            Expr::Case(case) => results_of(case).collect(),
+            Expr::ScalarFunction(call) if functions::is_choice(call.name()) => {
+                call.args.iter().collect()
+            }
+            _ => return,
+        };
+        self.unify(choices.into_iter().flat_map(|choice| traced(choice, schema, inputs)).collect());
     }
 
     fn read_call(&mut self, function: &impl UDFCoercionExt, arguments: &[Expr], schema: &DFSchema) {
@@ -251,6 +265,10 @@ fn type_of(expression: &Expr, schema: &DFSchema) -> DataType {
     expression.get_type(schema).unwrap_or(DataType::Null)
 }
 
+fn results_of(case: &Case) -> impl Iterator<Item = &Expr> {
+    case.when_then_expr.iter().map(|(_, then)| &**then).chain(case.else_expr.as_deref())
+}
+
 fn wider(first: DataType, second: DataType) -> DataType {
     common_type(&[first.clone(), second.clone()])
         .or_else(|| type_union_coercion(&first, &second))
@@ -297,7 +315,7 @@ fn values_in(query: &LogicalPlan, column: usize) -> Vec<Operand> {
         }
         _ if column >= query.schema().fields().len() => Vec::new(),
         LogicalPlan::Projection(projection) => {
-            vec![Operand::of(&projection.expr[column], projection.input.schema())]
+            traced(&projection.expr[column], projection.input.schema(), &[&projection.input])
         }
         LogicalPlan::Values(values) => {
             values.values.iter().map(|row| Operand::of(&row[column], &values.schema)).collect()
@@ -306,6 +324,24 @@ fn values_in(query: &LogicalPlan, column: usize) -> Vec<Operand> {
         | LogicalPlan::Limit(_)
         | LogicalPlan::Sort(_)
         | LogicalPlan::SubqueryAlias(_) => values_in(query.inputs()[0], column),
-        _ => vec![Operand::Typed(query.schema().field(column).data_type().clone())],
+        _ => {
+            let passed_on = Expr::from(query.schema().qualified_field(column));
+            traced(&passed_on, query.schema(), &query.inputs())
+        }
+    }
+}
+
+/// Follows a column without a type to the expressions that it comes from.
+fn traced(expression: &Expr, schema: &DFSchema, inputs: &[&LogicalPlan]) -> Vec<Operand> {
+    let source = match expression {
+        Expr::Alias(alias) => return traced(&alias.expr, schema, inputs),
+        Expr::Column(column) if type_of(expression, schema).is_null() => inputs
+            .iter()
+            .find_map(|input| Some((input, input.schema().maybe_index_of_column(column)?))),
+        _ => None,
+    };
+    match source {
+        Some((input, column)) => values_in(input, column),
+        None => vec![Operand::of(expression, schema)],
     }
 }

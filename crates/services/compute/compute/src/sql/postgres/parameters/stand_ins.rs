@@ -9,8 +9,8 @@ use datafusion::common::TableReference;
 use datafusion::datasource::empty::EmptyTable;
 use datafusion::prelude::SessionContext;
 use datafusion::sql::sqlparser::ast::{
-    Expr, FunctionArg, FunctionArgExpr, Ident, Statement, TableAlias, TableFactor, Value, VisitMut,
-    VisitorMut,
+    Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, Statement, TableAlias,
+    TableFactor, Value, VisitMut, VisitorMut, visit_expressions_mut,
 };
 
 use crate::error::Error;
@@ -28,12 +28,26 @@ pub(in crate::sql::postgres) fn insert(
     frames::for_each_window(statement, |window| {
         window.window_frame.take_if(|frame| !frames::computed_offsets(frame).is_empty());
     });
+    let _: ControlFlow<()> = visit_expressions_mut(statement, choose_date_part);
     let mut tables = EmptyTables::default();
     let Continue(()) = statement.visit(&mut tables);
     for (name, schema) in tables.0 {
         context.register_table(TableReference::bare(name), Arc::new(EmptyTable::new(schema)))?;
     }
     Ok(())
+}
+
+/// Takes the year for `date_part($1, ...)`. The port refuses a result for which the real part has another type.
+fn choose_date_part(expression: &mut Expr) -> ControlFlow<()> {
+    if let Expr::Function(call) = expression
+        && parts_of(&call.name) == ["date_part"]
+        && let FunctionArguments::List(list) = &mut call.args
+        && let Some(FunctionArg::Unnamed(FunctionArgExpr::Expr(part @ Expr::Cast { .. }))) =
+            list.args.first_mut()
+    {
+        *part = Expr::value(Value::SingleQuotedString("year".to_owned()));
+    }
+    Continue(())
 }
 
 /// The tables that stand for `keys($1)` and `topic($1)`, whose columns are the same for every value.
