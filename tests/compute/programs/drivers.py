@@ -16,6 +16,11 @@ VALUES = [True, -3, 2**40, 10**30, 0.1, decimal.Decimal("-0.0100"), "it's \\ $1;
           datetime.date(9999, 12, 31), datetime.time(9, 30, 0, 5), datetime.datetime(1, 1, 1),
           datetime.datetime(2025, 6, 1, tzinfo=datetime.timezone(datetime.timedelta(hours=2))),
           datetime.timedelta(days=-2, microseconds=5)]
+ARRAYS: dict[str, list[Any]] = {
+    "boolean": [True], "smallint": [1], "int": [2], "bigint": [2**40], "real": [0.5], "float8": [0.1], "text": ["a,b"],
+    "bytea": [b"\0"], "date": [datetime.date(2025, 1, 2)], "time": [datetime.time(9, 30)],
+    "numeric(9, 2)": [decimal.Decimal("1.50")], "timestamp": [datetime.datetime(2025, 1, 2)],
+    "timestamptz": [datetime.datetime(2025, 1, 2, tzinfo=datetime.UTC)], "interval": [datetime.timedelta(days=1)]}
 
 
 def response(connection: Any, statement: str, is_binary: bool) -> object:
@@ -89,6 +94,9 @@ def shop(url: str, query: str) -> None:
         async with asyncpg.create_pool(url, min_size=1) as pool:
             assert [tuple(it) for it in await pool.fetch(f"{query} $1", 10)] == expected
             assert await pool.fetchval("SELECT $1::date + 1", datetime.date(2025, 1, 1)) == datetime.date(2025, 1, 2)
+            for kind, items in ARRAYS.items():
+                assert await pool.fetchval(f"SELECT $1::{kind}[]", [*items, None]) == [*items, None], kind
+            assert await pool.fetchval("SELECT array_agg(id ORDER BY id) FROM customers") == [1, 2]
 
     asyncio.run(pooled())
 

@@ -31,6 +31,11 @@ SELECT array_agg(x ORDER BY x) FROM (VALUES (INTERVAL '25 hours'), (INTERVAL '1 
 SELECT lag(x, 1, 0.5) OVER (ORDER BY x)::float8 AS a, x # x AS b, NOT x::text ~ '.*' AS c FROM (VALUES (1::bigint), (NULL)) AS v (x) ORDER BY x
 SELECT * FROM (SELECT 'k' AS k, 'l' AS l) z LEFT JOIN (SELECT 'x' AS k, 'm' AS m) b USING (k) LEFT JOIN (SELECT 'x' AS k) a USING (k)
 SELECT * FROM (SELECT 'a' AS k) a FULL JOIN (SELECT 'b' AS k) b USING (k) FULL JOIN (SELECT 'b' AS k, 'l' AS l) c USING (k) ORDER BY k
+SELECT format('%s|%I|%I|%L|%L|%L|%%|%1$s|%s', 1::int, 'a b', 'c', 'it''s', 'a\b', NULL) AS a, format('%s', NULL) AS b
+SELECT parse_ident('public."A b"') AS a, set_config('application_name', current_setting('application_name'), false) = current_setting('application_name') AS b
+SELECT s[i] AS a, u FROM string_to_array('a,b', ',') s, generate_series(1, array_upper(ARRAY[1, 2], 1)) i, upper('x') AS t (u) ORDER BY 1
+SELECT typname::text FROM pg_type WHERE typreceive = 0 AND typname < 'an' ORDER BY 1
+WITH RECURSIVE chain (name, item) AS (SELECT typname, typelem FROM pg_type WHERE oid = 1016 UNION ALL SELECT typname, typelem FROM pg_type JOIN chain ON oid = item) SELECT name::text FROM chain ORDER BY 1
 BEGIN
 SET LOCAL timezone = 'Asia/Tokyo'
 SAVEPOINT one

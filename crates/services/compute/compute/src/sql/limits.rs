@@ -33,3 +33,6 @@ pub(super) const TEXT_COST_FACTOR: u64 = 16;
 
 /// The values of a row that is compared with another. Each nests the condition two levels deeper.
 pub(super) const ROW_VALUES_MAX: usize = 256;
+
+/// The steps of all recursions in a query of the catalog. Types refer to each other three deep.
+pub(super) const RECURSION_STEPS_MAX: usize = 100;

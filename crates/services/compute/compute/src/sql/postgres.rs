@@ -7,10 +7,15 @@
 //! No statement stores a definition or a file.
 
 mod catalog;
+mod catalog_conditions;
 mod catalog_queries;
 mod columns;
 mod dialect;
+mod format;
+mod from_functions;
 pub(super) mod parameters;
+pub(super) mod recursion;
+mod templates;
 mod types;
 
 use std::ops::ControlFlow;

@@ -7,6 +7,7 @@ use futures::TryStreamExt;
 use tonic::Status;
 
 use super::answer_writer::{AnswerWriter, Replies};
+use super::postgres::recursion::is_work_table;
 use super::session::Session;
 use super::strategy;
 use crate::error::Error;
@@ -42,6 +43,7 @@ fn is_local(plan: &LogicalPlan) -> bool {
             {
                 reads_session = true
             }
+            LogicalPlan::TableScan(scan) if is_work_table(scan) => {}
             LogicalPlan::TableScan(_) | LogicalPlan::Analyze(_) => reads_data = true,
             LogicalPlan::Join(_) | LogicalPlan::Unnest(_) => multiplies = true,
             _ => {}

@@ -21,6 +21,7 @@ use synod_files_server::{Definition, Files};
 use super::definition::{Create, noun};
 use super::frames;
 use super::limits::VIEW_DEPTH_MAX;
+use super::postgres::recursion::may_recurse;
 use super::script::parse;
 use super::settings::is_harmless;
 use super::syntax;
@@ -147,7 +148,7 @@ impl Session {
         only_reads(&plan)?;
         let is_recursive =
             plan.exists(|node| Ok(matches!(node, LogicalPlan::RecursiveQuery(_))))?;
-        if is_recursive && !matches!(plan, LogicalPlan::Explain(_)) {
+        if is_recursive && !matches!(plan, LogicalPlan::Explain(_)) && !may_recurse(&plan)? {
             return Err(Error::invalid(
                 "WITH RECURSIVE is not supported: the engine cannot distribute it",
             ));

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, LazyLock};
 
 use datafusion::arrow::array::{ArrayRef, AsArray, Int32Array, RecordBatch, StringArray};
-use datafusion::arrow::compute::like;
-use datafusion::arrow::datatypes::{DataType, FieldRef};
+use datafusion::arrow::compute::{filter_record_batch, like};
+use datafusion::arrow::datatypes::{DataType, FieldRef, Int32Type};
 use datafusion::catalog::{
     CatalogProviderList, MemoryCatalogProviderList, MemorySchemaProvider, SchemaProvider,
     TableProvider,
@@ -27,6 +27,7 @@ use datafusion_pg_catalog::pg_catalog::{
 use pgwire::api::Type;
 use synod_files_server::{Definition, DefinitionKind};
 
+use super::recursion;
 use super::types::{postgres_type, type_modifier, type_size};
 use crate::error::Error;
 use crate::sql::definition::Create;
@@ -36,9 +37,9 @@ use crate::wire::PostgresSetting;
 
 pub(super) const SCHEMA: &str = "pg_catalog";
 
-/// The library's functions that statements can call.
-pub(super) const FUNCTIONS: [&str; 4] =
-    ["array_lower", "array_upper", "format_type", "quote_ident"];
+/// The functions that statements can call. All but the last are the library's.
+pub(super) const FUNCTIONS: [&str; 6] =
+    ["array_lower", "array_upper", "format_type", "parse_ident", "quote_ident", "set_config"];
 
 /// The tables with a row for each column.
 pub(super) const WITH_COLUMNS: [&str; 2] = ["pg_attribute", "information_schema.columns"];
@@ -137,7 +138,10 @@ pub(super) async fn provide(
         [array_bounds_udf::create_array_lower_udf(), array_bounds_udf::create_array_upper_udf()];
     for function in bounds.into_iter().chain([
         format_type::create_format_type_udf(),
+        quote_ident_udf::create_parse_ident_udf(),
         quote_ident_udf::create_quote_ident_udf(),
+        recursion::counter(),
+        set_config(settings),
         lookup.function(),
     ]) {
         session.context.register_udf(function);
@@ -155,7 +159,40 @@ pub(super) async fn provide(
     Ok(())
 }
 
+/// `set_config(name, value, is_local)`. A query cannot change the settings of its connection, so this only confirms a value.
+fn set_config(settings: &[PostgresSetting]) -> ScalarUDF {
+    let settings = settings.to_vec();
+    let is_current = move |name: &str, value: &str| {
+        settings.iter().any(|set| set.name.eq_ignore_ascii_case(name) && set.value == value)
+    };
+    let confirm = move |arguments: &[ColumnarValue]| {
+        let arrays = ColumnarValue::values_to_arrays(arguments)?;
+        let mut pairs = arrays[0].as_string::<i32>().iter().zip(arrays[1].as_string::<i32>());
+        if !pairs.all(|(name, value)| name.zip(value).is_some_and(|set| is_current(set.0, set.1))) {
+            let text = "changing a setting with set_config() is not supported: use SET";
+            return Err(Error::invalid(text).into());
+        }
+        Ok(arguments[1].clone())
+    };
+    let types = vec![DataType::Utf8, DataType::Utf8, DataType::Boolean];
+    create_udf("set_config", types, DataType::Utf8, Volatility::Stable, Arc::new(confirm))
+}
+
+/// The library's types, without the rows and domains of PostgreSQL's own tables, which do not exist here.
+fn built_in_types() -> Result<Arc<dyn TableProvider>> {
+    let is_built_in = |oid: Option<i32>| Some(Type::from_oid(oid?.cast_unsigned()).is_some());
+    let mut kept = Vec::new();
+    for rows in LIBRARY.pg_type.data() {
+        let oids = rows["oid"].as_primitive::<Int32Type>();
+        kept.push(filter_record_batch(rows, &oids.iter().map(is_built_in).collect())?);
+    }
+    Ok(Arc::new(MemTable::try_new(LIBRARY.pg_type.schema(), vec![kept])?))
+}
+
 async fn of_library(name: &str) -> Result<Option<Arc<dyn TableProvider>>> {
+    if name == "pg_type" {
+        return built_in_types().map(Some);
+    }
     if name == "pg_get_keywords" {
         return Ok(Some(LIBRARY.pg_get_keywords.try_into_memtable()?));
     }

@@ -135,14 +135,14 @@ fn is_aggregate(select: &Select, context: &SessionContext) -> bool {
     select.projection.visit(&mut Search { context, depth: 0 }).is_break()
 }
 
-fn factors(select: &Select) -> impl Iterator<Item = &TableFactor> {
+pub(super) fn factors(select: &Select) -> impl Iterator<Item = &TableFactor> {
     select
         .from
         .iter()
         .flat_map(|from| from.joins.iter().map(|it| &it.relation).chain([&from.relation]))
 }
 
-fn catalog_table(factor: &TableFactor) -> Option<String> {
+pub(super) fn catalog_table(factor: &TableFactor) -> Option<String> {
     let TableFactor::Table { name, .. } = factor else { return None };
     catalog::table_named(name)
 }

@@ -12,9 +12,9 @@ use datafusion::sql::sqlparser::dialect::PostgreSqlDialect;
 use datafusion::sql::sqlparser::parser::Parser;
 
 use super::catalog::{self, Needs};
-use super::catalog_queries;
-use super::columns;
+use super::templates::{call_with, expression_with, parsed};
 use super::types::array_items;
+use super::{catalog_conditions, catalog_queries, columns, format, from_functions, recursion};
 use crate::error::Error;
 use crate::sql::series;
 use crate::sql::syntax::{cast, folded, parts_of, take};
@@ -101,11 +101,14 @@ impl VisitorMut for Rewriter<'_> {
 
     fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<Error> {
         catalog_queries::drop_empty(query, self.context);
+        catalog_conditions::rewrite_order(query);
+        self.needs.has_functions |= recursion::count_steps(query);
         Continue(())
     }
 
     fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<Error> {
         columns::name_all(select);
+        catalog_conditions::rewrite_select(select);
         self.needs.described.extend(catalog_queries::described_tables(select));
         Continue(())
     }
@@ -135,6 +138,7 @@ impl VisitorMut for Rewriter<'_> {
                     .columns
                     .push(TableAliasColumnDef { name: alias.name.clone(), data_type: None });
             }
+            from_functions::replace(factor, self.context, is_added);
         }
         Continue(())
     }
@@ -196,6 +200,9 @@ impl VisitorMut for Rewriter<'_> {
                 self.needs.has_functions |= catalog::FUNCTIONS.contains(&&*name);
                 if let Some((_, template)) = FUNCTIONS.iter().find(|it| it.0.contains(&&*name)) {
                     *expression = self.expand(template, arguments_of(&mut call.args));
+                } else if name == "format" {
+                    let formatted = self.format(&arguments_of(&mut call.args));
+                    *expression = formatted.map_or_else(Break, Continue)?;
                 } else if ["dense_rank", "ntile", "rank", "row_number"].contains(&&*name) {
                     // DataFusion's are unsigned, and would reach the client as decimals.
                     *expression = cast(take(expression), DataType::BigInt(None));
@@ -208,23 +215,28 @@ impl VisitorMut for Rewriter<'_> {
 }
 
 impl Rewriter<'_> {
-    fn expand(&mut self, template: &str, mut arguments: Vec<Expr>) -> Expr {
+    fn expand(&mut self, template: &str, arguments: Vec<Expr>) -> Expr {
         self.needs.has_functions = true;
         self.needs.has_views |= template.contains("'view'");
         self.needs.has_relations |=
             template.contains("pg_lookup") && !template.contains("'setting'");
-        let mut expanded = parsed(template).expect("the templates are valid");
-        let _: ControlFlow<()> = visit_expressions_mut(&mut expanded, |part| {
-            if let Expr::Value(value) = part
-                && let Value::Placeholder(name) = &value.value
-            {
-                *part = if name == "$1" { arguments.first_mut() } else { arguments.last_mut() }
-                    .map_or(Expr::value(Value::Null), take);
-            }
-            Continue(())
-        });
-        expanded
+        expression_with(template, arguments)
     }
+
+    fn format(&mut self, arguments: &[Expr]) -> Result<Expr, Error> {
+        let parts = format::parts(arguments, |template, value| self.expand(template, vec![value]))?;
+        Ok(call_with(
+            "concat",
+            parts.into_iter().map(|part| FunctionArg::Unnamed(part.into())).collect(),
+        ))
+    }
+}
+
+/// Whether a function exists only for PostgreSQL's clients.
+fn is_added(function: &str) -> bool {
+    function == "format"
+        || catalog::FUNCTIONS.contains(&function)
+        || FUNCTIONS.iter().any(|(names, _)| names.contains(&function))
 }
 
 /// Reads a text that stands for an array or for bytes. DataFusion would take it for one item, or for its own bytes.
@@ -267,10 +279,6 @@ fn unqualify_operator(expression: &mut Expr) -> ControlFlow<()> {
         *op = plain;
     }
     Continue(())
-}
-
-fn parsed(expression: &str) -> Option<Expr> {
-    Parser::new(&PostgreSqlDialect {}).try_with_sql(expression).ok()?.parse_expr().ok()
 }
 
 fn arguments_of(arguments: &mut FunctionArguments) -> Vec<Expr> {
