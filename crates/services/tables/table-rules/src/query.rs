@@ -337,7 +337,7 @@ fn keys_that_meet(
     key: &KeySchema,
     prefix: &[u8],
 ) -> Result<Range<Bytes>, Invalid> {
-    let (mut tests, mut partition) = (KeyTests::default(), prefix.to_vec());
+    let mut tests = KeyTests::default();
     collect_tests(condition, key, &mut tests)?;
     let [Some((Comparator::Equal, values)), sort] = tests else {
         return Err(invalid!(
@@ -345,7 +345,34 @@ fn keys_that_meet(
             key.0[0].name
         ));
     };
-    key.write(0, values[0], &mut partition)?;
+    keys_in_partition(key, prefix, values[0], sort)
+}
+
+impl Table {
+    /// The keys of a partition's items, or of those whose sort key passes a comparison or `BeginsWith`.
+    ///
+    /// # Errors
+    ///
+    /// If no item can have one of the values in its key.
+    pub fn keys_in_partition(
+        &self,
+        partition: &Value,
+        sort: Option<(Comparator, &Value)>,
+    ) -> Result<Range<Bytes>, Invalid> {
+        ensure!(sort.is_none() || self.key.0.len() > 1, "The table has no sort key");
+        let sort = sort.map(|(comparator, value)| (comparator, vec![value]));
+        keys_in_partition(&self.key, &layout::key(ITEM, self.id), partition, sort)
+    }
+}
+
+fn keys_in_partition(
+    key: &KeySchema,
+    prefix: &[u8],
+    partition_value: &Value,
+    sort: Option<(Comparator, Vec<&Value>)>,
+) -> Result<Range<Bytes>, Invalid> {
+    let mut partition = prefix.to_vec();
+    key.write(0, partition_value, &mut partition)?;
     let all = with_prefix(&partition);
     let Some((comparator, values)) = sort else { return Ok(all) };
     let equal_to = |value| {

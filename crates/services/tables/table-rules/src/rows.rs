@@ -55,6 +55,18 @@ impl RowRange {
         }
     }
 
+    /// Its part from `start` up to `end`, which is excluded. `None` if that is empty.
+    #[must_use]
+    pub fn within(&self, start: &[u8], end: &[u8]) -> Option<Self> {
+        let start = start.max(&self.start[..]);
+        let end = end.min(&self.end[..]);
+        (start < end).then(|| Self {
+            start: Bytes::copy_from_slice(start),
+            end: Bytes::copy_from_slice(end),
+            ..self.clone()
+        })
+    }
+
     /// Reads its beginning, and returns the rest of the range, too.
     pub async fn next(
         mut self,

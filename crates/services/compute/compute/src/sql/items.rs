@@ -3,6 +3,9 @@
 //! # Invariants
 //! All calls of a request read one snapshot, which stays readable until the request ends.
 
+mod key_ranges;
+
+use std::ops::Range;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -11,7 +14,7 @@ use datafusion::arrow::array::{
 };
 use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use datafusion::catalog::{Session, TableProvider};
-use datafusion::logical_expr::{Expr, TableType};
+use datafusion::logical_expr::{Expr, TableProviderFilterPushDown, TableType};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::sql::sqlparser::ast::FunctionArg;
 use futures::{Stream, StreamExt, stream};
@@ -21,7 +24,7 @@ use synod_consensus::GroupId;
 use synod_items::codec::Field as _;
 use synod_items::{Item, Plain, Scalar, Value};
 use synod_mvcc::Revision;
-use synod_table_rules::{Error as TableError, Hashes, RowRange, Rows};
+use synod_table_rules::{Error as TableError, Hashes, RowRange, Rows, Table};
 use synod_table_server::Tables;
 
 use super::keys::Arguments;
@@ -36,6 +39,16 @@ const ITEM: &str = "item";
 const SCALE: usize = 9;
 const NUMBER: DataType = DataType::Decimal128(38, SCALE as i8);
 
+/// Keys as a table group stores them.
+type KeyRange = Range<Vec<u8>>;
+
+/// A table in the snapshot of a request.
+#[derive(Debug)]
+struct ItemsTable {
+    table: Table,
+    whole: ItemScan,
+}
+
 /// What the tasks of a query read.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct ItemScan {
@@ -47,6 +60,14 @@ pub(super) struct ItemScan {
     pub(super) shards: Vec<(u64, i64, u64, u64)>,
     /// Each reads its share of every shard.
     pub(super) tasks: u32,
+    /// The only keys that can meet the query's conditions; `None` for all. A node that does not know this field reads its whole
+    /// share, and the query's filter leaves the same rows.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) key_ranges: Option<Vec<KeyRange>>,
+}
+
+fn column_name(attribute: &str) -> String {
+    if attribute == ITEM { format!("{ITEM}_key") } else { attribute.to_owned() }
 }
 
 fn error_of(error: impl Into<TableError>) -> Error {
@@ -75,24 +96,61 @@ pub(super) async fn table(
     let snapshot =
         scope.items.get_or_try_init(|| tables.snapshot(&name)).await.map_err(error_of)?;
     let table = snapshot.table(&name).map_err(error_of)?;
-    let column = |name: &str| if name == ITEM { format!("{ITEM}_key") } else { name.to_owned() };
-    let keys = table.key.0.iter().map(|it| (column(&it.name), Some((it.name.clone(), it.kind))));
+    let keys =
+        table.key.0.iter().map(|it| (column_name(&it.name), Some((it.name.clone(), it.kind))));
     let shards = table
         .shards
         .iter()
         .map(|it| (it.group.0, snapshot.revisions[&it.group].0, it.hashes.first, it.hashes.last));
-    Ok(Arc::new(ItemScan {
+    let whole = ItemScan {
         name,
         id: table.id,
         columns: keys.chain([(ITEM.into(), None)]).collect(),
         shards: shards.collect(),
         tasks: 1,
-    }))
+        key_ranges: None,
+    };
+    Ok(Arc::new(ItemsTable { table, whole }))
 }
 
 #[async_trait]
-impl TableProvider for ItemScan {
+impl TableProvider for ItemsTable {
     fn schema(&self) -> SchemaRef {
+        self.whole.schema()
+    }
+
+    fn table_type(&self) -> TableType {
+        TableType::Base
+    }
+
+    fn supports_filters_pushdown(
+        &self,
+        filters: &[&Expr],
+    ) -> datafusion::error::Result<Vec<TableProviderFilterPushDown>> {
+        Ok(vec![TableProviderFilterPushDown::Inexact; filters.len()])
+    }
+
+    async fn scan(
+        &self,
+        session: &dyn Session,
+        projection: Option<&Vec<usize>>,
+        filters: &[Expr],
+        _: Option<usize>,
+    ) -> datafusion::error::Result<Arc<dyn ExecutionPlan>> {
+        let mut scan = self.whole.clone();
+        if let Some(projection) = projection {
+            scan.columns = projection.iter().map(|at| self.whole.columns[*at].clone()).collect();
+        }
+        scan.tasks = session.config().target_partitions().max(1) as u32;
+        if let Some(ranges) = key_ranges::of(&self.table, filters) {
+            scan.narrow(ranges);
+        }
+        Operator::items(scan)
+    }
+}
+
+impl ItemScan {
+    pub(super) fn schema(&self) -> SchemaRef {
         let kind = |attribute: &Option<(String, Scalar)>| match attribute {
             Some((_, Scalar::N)) => NUMBER,
             Some((_, Scalar::B)) => DataType::Binary,
@@ -103,50 +161,49 @@ impl TableProvider for ItemScan {
         )))
     }
 
-    fn table_type(&self) -> TableType {
-        TableType::Base
-    }
-
-    async fn scan(
-        &self,
-        session: &dyn Session,
-        projection: Option<&Vec<usize>>,
-        _: &[Expr],
-        _: Option<usize>,
-    ) -> datafusion::error::Result<Arc<dyn ExecutionPlan>> {
-        let columns = projection.map_or(self.columns.clone(), |it| {
-            it.iter().map(|at| self.columns[*at].clone()).collect()
+    /// Keeps only the shards and the tasks that these ranges need.
+    fn narrow(&mut self, ranges: Vec<KeyRange>) {
+        self.shards.retain(|&(_, revision, first, last)| {
+            let shard = RowRange::of_snapshot(self.id, Hashes { first, last }, Revision(revision));
+            ranges.iter().any(|keys| shard.within(&keys.start, &keys.end).is_some())
         });
-        Operator::items(Self {
-            columns,
-            tasks: session.config().target_partitions().max(1) as u32,
-            ..self.clone()
-        })
+        self.tasks = self.tasks.min(ranges.len().max(1) as u32);
+        self.key_ranges = Some(ranges);
     }
-}
 
-impl ItemScan {
+    /// What one task reads, and in which groups.
+    fn share(&self, task: usize) -> Vec<(GroupId, RowRange)> {
+        // So that the tasks begin in different groups.
+        let shards = self.shards.iter().cycle().skip(task).take(self.shards.len());
+        let mut share = Vec::new();
+        for &(group, revision, first, last) in shards {
+            let hashes = Hashes { first, last }.segment(task as u32, self.tasks);
+            let segment = RowRange::of_snapshot(self.id, hashes, Revision(revision));
+            let parts = match &self.key_ranges {
+                Some(ranges) => ranges
+                    .iter()
+                    .filter_map(|keys| segment.within(&keys.start, &keys.end))
+                    .collect(),
+                None => vec![segment],
+            };
+            share.extend(parts.into_iter().map(|part| (GroupId(group), part)));
+        }
+        share
+    }
+
     /// Acts as its node: the leader has checked the user's right.
     pub(super) fn read(
         self: Arc<Self>,
         tables: Arc<Tables>,
         task: usize,
     ) -> impl Stream<Item = Result<RecordBatch, Error>> + Send {
-        // So that the tasks begin in different groups.
-        let shards =
-            Vec::from_iter(self.shards.iter().copied().cycle().skip(task).take(self.shards.len()));
-        stream::iter(shards).flat_map(move |(group, revision, first, last)| {
-            let range = RowRange::of_snapshot(
-                self.id,
-                Hashes { first, last }.segment(task as u32, self.tasks),
-                Revision(revision),
-            );
+        stream::iter(self.share(task)).flat_map(move |(group, range)| {
             stream::try_unfold(
                 (self.clone(), tables.clone(), Some(range)),
                 move |(scan, tables, range)| async move {
                     let Some(range) = range else { return Ok(None) };
                     let (rows, rest) =
-                        range.next(tables.as_node(), GroupId(group)).await.map_err(error_of)?;
+                        range.next(tables.as_node(), group).await.map_err(error_of)?;
                     Ok(Some((scan.batch(rows)?, (scan, tables, rest))))
                 },
             )

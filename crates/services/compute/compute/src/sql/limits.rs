@@ -36,3 +36,9 @@ pub(super) const ROW_VALUES_MAX: usize = 256;
 
 /// The steps of all recursions in a query of the catalog. Types refer to each other three deep.
 pub(super) const RECURSION_STEPS_MAX: usize = 100;
+
+/// The ranges of keys that a scan of items reads in place of the whole table. Each takes a request, as a page of a full scan does.
+pub(super) const KEY_RANGES_MAX: usize = 10_000;
+
+/// The size of those ranges, in bytes. Every task gets all of them.
+pub(super) const KEY_RANGE_BYTES_MAX: usize = 1 << 20;

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::{ArrayRef, AsArray, RecordBatch, UInt64Array};
 use datafusion::arrow::datatypes::UInt64Type;
-use datafusion::catalog::TableProvider;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{internal_datafusion_err, internal_err};
 use datafusion::datasource::memory::MemorySourceConfig;
@@ -127,8 +126,9 @@ impl DisplayAs for Operator {
                 let offsets: i64 = parts.iter().map(|it| it.offsets.end - it.offsets.start).sum();
                 write!(f, "TopicExec: topic={name}, partitions={}, offsets={offsets}", parts.len())
             }
-            Work::Items(ItemScan { name, shards, .. }) => {
-                write!(f, "ItemsExec: table={name}, shards={}", shards.len())
+            Work::Items(ItemScan { name, shards, key_ranges, .. }) => {
+                write!(f, "ItemsExec: table={name}, shards={}", shards.len())?;
+                key_ranges.iter().try_for_each(|ranges| write!(f, ", key_ranges={}", ranges.len()))
             }
             Work::Copy(_) => f.write_str(self.name()),
         }
