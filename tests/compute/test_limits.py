@@ -4,7 +4,7 @@ import hashlib
 
 import pytest
 
-from tests.compute.tools import expect_refusal, rows_of, sql, store
+from tests.compute.tools import IN_STAGES, expect_refusal, postgres_url, psql, rows_of, sql, store
 from tests.harness import cargo
 from tests.harness.checks import eventually, expect
 from tests.harness.cluster import BUCKET, Cluster
@@ -15,6 +15,7 @@ pytestmark = pytest.mark.engine
 
 NUMBERS = f"'s3://{BUCKET}/numbers.csv'"
 COUNT = 3000
+JOBS_MAX = 32
 # The least that a node accepts.
 MEMORY_BYTES_MIN = 32 * MIB
 # Nine million distinct rows of 128 bytes, half of which do not compress. Wide rows reach the limits with less work.
@@ -75,6 +76,67 @@ def test_limits(run: Run) -> None:
         with run.cluster(f"--compute-memory-bytes={least}") as cluster:
             store_numbers(cluster)
             check_spilling(cluster)
+
+
+def nested(template: str, depth: int) -> str:
+    text = "SELECT 1"
+    for _ in range(depth):
+        text = template.format(text)
+    return text
+
+
+def states_of_queries() -> dict[str, str]:
+    """Queries beyond a limit, with their SQLSTATE."""
+    numbers, pairs = NUMBERS.replace("'", '"'), PAIRS.replace("'", '"')
+    cube = f"CUBE ({', '.join(f'n + {number}' for number in range(7))})"
+    return {
+        f"SELECT array_length(array_agg(text)) FROM ({pairs}) p": "53200",
+        "SELECT array_length(array_agg(repeat(a.typname || b.typname, 500))) FROM pg_type a, pg_type b": "53200",
+        f"SELECT text FROM ({pairs}) p": "53100",
+        f"SELECT text FROM ({pairs}) p ORDER BY text": "53100",
+        "SELECT repeat('x', 1000000000)": "54000",
+        f"SELECT generate_series(n, 10000000000) FROM {numbers}": "54000",
+        f"SELECT repeat('x', 70000000) || hash FROM {numbers} WHERE n = 1": "54000",
+        f'SELECT * FROM "s3://{BUCKET}/{"{a,b}" * 11}.csv"': "54000",
+        f'SELECT * FROM "s3://{BUCKET}/wide.csv"': "54011",
+        "SELECT 1" + " + 1" * 5000: "54001",
+        nested("SELECT * FROM ({}) t", 60): "54001",
+        "SELECT * FROM level33": "54001",
+        f"SELECT count(*) FROM {numbers} GROUP BY {cube}, {cube}": "54001",
+        f"SELECT hash ~ '(((a{{100}}){{100}}){{100}}){{100}}' FROM {numbers}": "54001",
+        "WITH RECURSIVE r AS (SELECT oid FROM pg_am UNION ALL SELECT * FROM r) SELECT count(*) FROM r": "54001",
+    }
+
+
+def check_jobs_limit(cluster: Cluster) -> None:
+    """A cursor keeps its job until it is read."""
+    url = postgres_url(cluster)
+    rows = "SELECT repeat('x', 1000) FROM generate_series(1, 30000)"
+    cursors = [f"DECLARE c{number} CURSOR FOR {rows}" for number in range(JOBS_MAX + 1)]
+    printed = psql(url, "BEGIN", *cursors)
+    expect(printed.count("DECLARE CURSOR") == JOBS_MAX and "ERROR:  53300" in printed, printed)
+
+
+@pytest.mark.timeout(1200)
+def test_states(run: Run) -> None:
+    """PostgreSQL's clients get the SQLSTATE of each limit, in one task and in stages, and their session goes on."""
+    limits = [f"--compute-memory-bytes={64 * MIB}", f"--compute-disk-bytes={16 * MIB}"]
+    with run.cluster(*limits, size=1, ports=("s3", "postgres")) as cluster:
+        store_numbers(cluster)
+        store(cluster, f"s3://{BUCKET}/wide.csv", b",".join([b"1"] * 20_000))
+        # The views are stored from the top, because one that is too deep cannot be created.
+        for level in range(34):
+            sql(cluster, f"CREATE VIEW level{level} AS SELECT 1 AS n")
+        for level in range(33, 0, -1):
+            sql(cluster, f"CREATE OR REPLACE VIEW level{level} AS SELECT * FROM level{level - 1}")
+        wrong = []
+        for query, state in states_of_queries().items():
+            printed = psql(postgres_url(cluster), query, IN_STAGES, query, "SELECT 'usable'")
+            if printed.count(f"ERROR:  {state}") != 2 or not printed.endswith("usable\n"):
+                wrong.append(f"{query[:100]}: {printed[:500]}")
+        assert not wrong, "\n".join(wrong)
+    with run.cluster(size=1, ports=("s3", "postgres")) as cluster:
+        check_jobs_limit(cluster)
 
 
 def test_engines(run: Run) -> None:

@@ -17,7 +17,40 @@ pub(crate) type Result<T> = std::result::Result<T, Error>;
 
 const SYNTAX_ERROR: &str = "42601";
 
-/// The engine's errors have only texts. The first entry whose text an error contains gives its SQLSTATE.
+/// The SQLSTATE for a limit of running queries. PostgreSQL has it for connections, each of which runs one query.
+pub(crate) const TOO_MANY_QUERIES: &str = "53300";
+
+/// The engine's errors have only texts, also those of older nodes. These are the limits that a query can meet.
+const LIMITS: [(&str, &str); 21] = [
+    // Out of memory.
+    ("--compute-memory-bytes", "53200"),
+    ("Resources exhausted", "53200"),
+    // Disk full.
+    ("the job needs more disk space", "53100"),
+    ("spilling process has exceeded", "53100"),
+    ("No space left on device", "53100"),
+    ("jobs are running, which is the limit", TOO_MANY_QUERIES),
+    // Too many columns.
+    ("columns, which is the limit", "54011"),
+    ("fields, which is the limit", "54011"),
+    // Statement too complex.
+    ("the statement chains more than", "54001"),
+    ("views are nested more than", "54001"),
+    ("WITH RECURSIVE takes more than", "54001"),
+    ("RecursionLimitExceeded", "54001"),
+    ("recursion limit reached", "54001"),
+    ("exceeds the maximum limit", "54001"),
+    ("CompiledTooBig", "54001"),
+    // Other limits of the program: the sizes of statements, values and messages, and the number of files.
+    (", which is the limit", "54000"),
+    (", and the limit is ", "54000"),
+    (" bytes; the maximum is ", "54000"),
+    ("is longer than the limit", "54000"),
+    ("ffset overflow", "54000"),
+    ("message length too large", "54000"),
+];
+
+/// The other errors. In both lists, the first entry whose text an error contains gives its SQLSTATE.
 const STATES: [(&str, &str); 22] = [
     (READ_ONLY, "25006"),
     ("SQL error", SYNTAX_ERROR),
@@ -40,7 +73,7 @@ const STATES: [(&str, &str); 22] = [
     ("not supported", "0A000"),
     ("not implemented", "0A000"),
     ("GROUP BY", "42803"),
-    ("--compute-memory-bytes", "53200"),
+    ("the offset of a frame", "22013"),
 ];
 
 #[derive(Debug)]
@@ -97,9 +130,7 @@ impl Error {
             "57014" => Cause::Abandoned,
             "57P03" => Cause::Unavailable,
             state if state.starts_with("28") => Cause::Login,
-            state if state.starts_with("53") || self.text.contains("--compute-disk-bytes") => {
-                Cause::Limit
-            }
+            state if state.starts_with("53") => Cause::Limit,
             _ => Cause::Invalid,
         };
         cause.named(format!("SQLSTATE {}", self.state))
@@ -139,12 +170,13 @@ fn fields(severity: &str, state: &str, text: &str) -> Vec<(u8, String)> {
 
 impl From<Status> for Error {
     fn from(status: Status) -> Self {
-        let by_text = STATES.iter().find(|it| status.message().contains(it.0)).map(|it| it.1);
+        let mut known = LIMITS.iter().chain(&STATES);
+        let by_text = known.find(|(text, _)| status.message().contains(text)).map(|entry| entry.1);
         let state = match status.code() {
             Code::PermissionDenied | Code::Unauthenticated => "42501",
             Code::Unavailable => "57P03",
             Code::Cancelled | Code::Aborted => "57014",
-            Code::ResourceExhausted => "53000",
+            Code::ResourceExhausted => by_text.unwrap_or("53000"),
             Code::InvalidArgument => by_text.unwrap_or("42000"),
             _ => by_text.unwrap_or("22000"),
         };

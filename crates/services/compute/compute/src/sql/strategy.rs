@@ -6,10 +6,11 @@
 
 use ballista_core::serde::protobuf::PartitionLocation;
 use ballista_scheduler::scheduler_server::event::SubmitPlan;
-use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::common::ScalarValue;
+use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::datasource::source_as_provider;
 use datafusion::execution::SessionState;
-use datafusion::logical_expr::LogicalPlan;
+use datafusion::logical_expr::{Expr, LogicalPlan};
 use datafusion::physical_planner::{DefaultPhysicalPlanner, PhysicalPlanner};
 use datafusion::prelude::SessionContext;
 use tonic::Status;
@@ -22,6 +23,7 @@ use super::single_task::SingleTaskExec;
 use crate::config::EngineConfig;
 use crate::error::Error;
 use crate::executor::resources::is_out_of_memory;
+use crate::limits::MESSAGE_BYTES_MAX;
 use crate::scheduler::job::SubmittedJob;
 use crate::tables::{self, InputSize};
 
@@ -70,6 +72,30 @@ fn cost_bytes(node: &LogicalPlan) -> Option<u64> {
     }
 }
 
+/// The optimizer computes a call such as `repeat('x', 100000000)`, and its value then travels to the executors with the plan.
+fn check_constants(optimized: &LogicalPlan) -> Result<(), Error> {
+    let mut bytes = 0;
+    let mut count = |part: &Expr| {
+        bytes += part.as_literal().map_or(0, content_bytes);
+        Ok(TreeNodeRecursion::Continue)
+    };
+    optimized
+        .apply_with_subqueries(|node| node.apply_expressions(|whole| whole.apply(&mut count)))?;
+    if bytes > MESSAGE_BYTES_MAX {
+        return Err(Error::invalid(format!(
+            "the query's constants have more than {MESSAGE_BYTES_MAX} bytes, which is the limit: read large values from a file"
+        )));
+    }
+    Ok(())
+}
+
+fn content_bytes(value: &ScalarValue) -> usize {
+    match value.try_as_str() {
+        Some(text) => text.map_or(0, str::len),
+        None => value.size() - size_of_val(value),
+    }
+}
+
 /// Runs a query to its end.
 pub(super) async fn run(
     session: &Session,
@@ -99,6 +125,7 @@ async fn cheapest(
 ) -> Result<Option<(SessionState, SubmitPlan)>, Error> {
     let mut state = session.context.state();
     let optimized = state.optimize(plan).map_err(Error::of_planning)?;
+    check_constants(&optimized)?;
     let Shape { has_joins, cost_bytes } = Shape::of(&optimized)?;
     state.config_mut().options_mut().optimizer.prefer_hash_join = true;
     let engine = state.config().get_extension::<EngineConfig>().expect("every session has it");

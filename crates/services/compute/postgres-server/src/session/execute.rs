@@ -15,7 +15,7 @@ use synod_compute::wire::{PostgresStatement, SqlRequest};
 use super::rows::{Formats, description};
 use super::{Portal, Prepared, Session, make_place};
 use crate::answer::Answer;
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, TOO_MANY_QUERIES};
 use crate::limits::{MESSAGE_BYTES_MAX, NESTED_MAX, OPEN_ANSWERS_MAX};
 use crate::parameters;
 use crate::socket::reserve;
@@ -57,7 +57,7 @@ impl Session<'_> {
         let permit = self.port.answers.clone().try_acquire_owned();
         let permit = permit.map_err(|_| {
             Error::new(
-                "53000",
+                TOO_MANY_QUERIES,
                 format!(
                     "this node has {OPEN_ANSWERS_MAX} open queries, which is the limit: try again"
                 ),
