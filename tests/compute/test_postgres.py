@@ -1,6 +1,7 @@
 """PostgreSQL's protocol with real clients, TLS and users."""
 
 import contextlib
+import pathlib
 import signal
 import subprocess
 import urllib.parse
@@ -11,8 +12,8 @@ import pytest
 from tests.compute.tools import BUILD, SOURCES, add_user, postgres_url, psql, psql_command, run_program, sql, store
 from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect, wait_for
 from tests.harness.cluster import BUCKET, POSTGRES_PORT, Cluster
-from tests.harness.installs import java_programs, python_packages
-from tests.harness.processes import clean_environment, output_of, peak_bytes
+from tests.harness.installs import go_program, java_programs, npm_program, python_packages
+from tests.harness.processes import Command, clean_environment, output_of, peak_bytes
 from tests.harness.run import Run
 from tests.sagas.tools import postgresql
 from tests.tables.client import dynamo, item
@@ -103,6 +104,43 @@ def test_drivers(run: Run) -> None:
         assert output_of(["java", "-Duser.timezone=GMT+02:00", "-cp", classes, "Shop", jdbc, JOIN]).splitlines() == [
             "information_schema pg_catalog public", "customers TABLE orders VIEW salaries VIEW",
             "id int8 name text credit numeric", "", "", "", "Ann gold 42"]
+
+
+def frames_python() -> pathlib.Path:
+    """A `python` with Polars, ConnectorX and ADBC."""
+    return python_packages(BUILD / "frames", SOURCES / "frames.txt") / "python"
+
+
+def test_paging(run: Run) -> None:
+    """node-postgres, pgx, asyncpg, ADBC and Polars page through a join with parameters, over TLS with their defaults.
+
+    Each program takes the URL, the query and the size of a page. It binds the customers 1 and 2, the day 2025-01-05,
+    the total 0, the size and the offset. Polars binds them through ADBC. Its default, ConnectorX, has no parameters.
+    """
+    clients: dict[str, Command] = {
+        "node-postgres": npm_program(BUILD / "javascript", SOURCES / "javascript" / "pages.mjs"),
+        "pgx": [go_program(SOURCES / "go", BUILD / "go")]}
+    for name in ("asyncpg", "adbc", "polars-adbc", "polars"):
+        clients[name] = [frames_python(), "-I", SOURCES / "pages.py", name]
+    receipts = [(number, number % 3 + 1, f"2025-01-{number:02}", "" if number % 4 == 0 else 10 * number)
+                for number in range(1, 21)]
+    query = (f'SELECT r.id, c.name, coalesce(r.total, $3) AS total FROM "s3://{BUCKET}/shop/receipts.csv" r '
+             "JOIN customers c ON c.id = r.customer JOIN items('logins') l ON l.id = c.id "
+             "WHERE r.customer = ANY($1) AND r.day >= $2 ORDER BY total DESC, r.id LIMIT $4 OFFSET $5")
+    pages = ["19:Bob:190 18:Ann:180 15:Ann:150 13:Bob:130", "10:Bob:100 9:Ann:90 7:Bob:70 6:Ann:60",
+             "12:Ann:0 16:Bob:0"]
+    with shop(run) as (cluster, url):
+        lines = ["id,customer,day,total", *(",".join(map(str, receipt)) for receipt in receipts)]
+        store(cluster, f"s3://{BUCKET}/shop/receipts.csv", "\n".join(lines).encode())
+        for name, command in clients.items():
+            assert output_of([*command, url, query, "4"]).splitlines() == pages, name
+
+
+def test_catalogs(run: Run) -> None:
+    """ADBC lists tables and columns, and so do queries like those of Grafana and Metabase."""
+    python = frames_python()
+    with shop(run) as (_, url):
+        subprocess.run([python, "-I", SOURCES / "catalogs.py", url], check=True)
 
 
 def test_superset(run: Run) -> None:
