@@ -7,7 +7,9 @@ use clap::ValueEnum;
 use std::fmt;
 use std::io::{self, IsTerminal, Write};
 use std::sync::atomic::{AtomicU64, Ordering};
-use tracing_subscriber::filter::LevelFilter;
+use tracing_subscriber::filter::{LevelFilter, Targets};
+use tracing_subscriber::layer::SubscriberExt;
+use tracing_subscriber::util::SubscriberInitExt;
 
 /// Lowest level of the lines that are logged, with etcd's names.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
@@ -37,8 +39,11 @@ pub fn set_up(level: LogLevel) {
         // These reports would go to stderr, too, and panic if it cannot be written.
         .log_internal_errors(false)
         .with_ansi(io::stderr().is_terminal());
+    // Ballista logs nine lines of `info` for each task of a job.
+    let of_ballista = if level == LevelFilter::INFO { LevelFilter::WARN } else { level };
+    let targets = Targets::new().with_default(level).with_target("ballista", of_ballista);
     // This fails if the log is set up already.
-    let _ = lines.try_init();
+    let _ = lines.finish().with(targets).try_init();
 }
 
 /// Prints an error to stderr, whatever the log level.
