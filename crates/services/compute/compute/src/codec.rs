@@ -42,7 +42,7 @@ impl PhysicalExtensionCodec for SynodCodec {
         converter: &dyn PhysicalProtoConverterExtension,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         match bytes.strip_prefix(MAGIC) {
-            Some([MAPREDUCE, own @ ..]) => mapreduce::codec::decode(own, inputs, context),
+            Some([MAPREDUCE, own @ ..]) => mapreduce::codec::decode(own),
             Some([SINGLE_TASK, own @ ..]) => SingleTaskExec::decode(own, context, self),
             Some([SQL, own @ ..]) => sql::operator::decode(own, inputs),
             Some([TABLES, own @ ..]) => TextScanExec::decode(own, inputs),

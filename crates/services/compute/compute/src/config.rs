@@ -23,8 +23,8 @@ pub struct EngineConfig {
     pub task_threads: usize,
     /// [`limits::SINGLE_TASK_BYTES_MAX`], except in tests.
     pub single_task_bytes_max: u64,
-    /// Injects a fault: Ballista recovers jobs that lost an executor, instead of the engine
-    /// restarting them. Their answers are then wrong, as a test shows.
+    /// Injects a fault: Ballista recovers all queries that lost an executor, also those that the engine
+    /// would restart. Their answers are then wrong, as a test shows.
     pub injected_fault_recover_jobs: bool,
 }
 

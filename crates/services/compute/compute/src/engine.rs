@@ -19,6 +19,7 @@ use crate::executor::tasks::Tasks;
 use crate::gateway::{Gateway, Serves};
 use crate::jobs::{self, Inner, JobMetrics, Jobs};
 use crate::limits;
+use crate::mapreduce::{MapStore, Shuffle};
 use crate::network::dial::Dialer;
 use crate::network::pool::Connections;
 use crate::network::sockets::Sockets;
@@ -69,7 +70,13 @@ impl Engine {
         let handle = runtime.handle().clone();
         let (local, local_streams) = mpsc::channel(limits::LOCAL_STREAMS_QUEUE);
         let leader = peers.leader();
-        let dialer = Dialer::new(peers.clone(), local, handle.clone());
+        let dialer = Dialer::new(peers.clone(), local.clone(), handle.clone());
+        let shuffle = Arc::new(Shuffle {
+            outputs: MapStore::new(directories.maps.clone()),
+            dialer: Dialer::new(peers.clone(), local, handle.clone()),
+        });
+        let resources =
+            Resources::new(config.clone(), vec![directories.work.clone(), directories.maps]);
         let sockets = Sockets::new(directories.sockets, dialer.clone(), handle.clone())?;
         let storage =
             Storage::new(access_control.as_node(Context::new(GroupId::DEFAULT)), files.clone());
@@ -84,7 +91,9 @@ impl Engine {
             topics.clone(),
             tables,
         )
-        .map_err(io::Error::other)?;
+        .map_err(io::Error::other)?
+        .with_extension(shuffle.clone())
+        .with_extension(resources.clone());
         let (leader_term_sender, leader_term) = watch::channel(None);
         let gateway = Gateway {
             inner: Arc::new(Inner {
@@ -100,7 +109,6 @@ impl Engine {
             serves: Serves::Clients,
         };
         let store = dialer.store();
-        let resources = Resources::new(config.clone(), directories.work.clone());
         runtime.spawn(resources.clone().watch_disk());
         let worker = Worker::new(
             &directories.work,
@@ -117,8 +125,16 @@ impl Engine {
         let cleanup = worker.cleanup.clone();
         let incoming = peers.take_streams(Service::COMPUTE);
         let for_nodes = Gateway { serves: Serves::Nodes, ..gateway.clone() };
-        let served =
-            serve(incoming, local_streams, executor, leader_term.clone(), for_nodes, topics);
+        runtime.spawn(gateway.clone().remove_unused_map_outputs(shuffle.outputs.clone()));
+        let served = serve(
+            incoming,
+            local_streams,
+            executor,
+            leader_term.clone(),
+            for_nodes,
+            topics,
+            shuffle,
+        );
         runtime.spawn(served);
         runtime.spawn(worker.run());
         runtime.spawn(jobs::runner::run(gateway.inner.clone()));
@@ -207,6 +223,7 @@ fn threads() -> io::Result<Runtime> {
 /// The engine's directories.
 struct Directories {
     work: PathBuf,
+    maps: PathBuf,
     spill: PathBuf,
     sockets: PathBuf,
 }
@@ -220,10 +237,12 @@ impl Directories {
         }
         let directories = Self {
             work: directory.join("work"),
+            maps: directory.join("maps"),
             spill: directory.join("spill"),
             sockets: directory.join("to"),
         };
         std::fs::create_dir_all(&directories.work)?;
+        std::fs::create_dir_all(&directories.maps)?;
         std::fs::create_dir_all(&directories.spill)?;
         Ok(directories)
     }

@@ -7,6 +7,7 @@
 mod jobs_service;
 pub mod reply_stream;
 mod request;
+mod retention;
 
 use std::sync::Arc;
 use std::time::Instant;

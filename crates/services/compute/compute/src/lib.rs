@@ -31,7 +31,8 @@
 //! - No other crate uses Ballista, or any part of DataFusion except its re-exports of Arrow and of the tokenizer.
 //!
 //! # Boundaries
-//! - An answer is complete or an error. A job that lost a node is restarted, never recovered; `scheduler/job.rs` gives the reason.
+//! - An answer is complete or an error. After the loss of a node, MapReduce repeats only the lost tasks
+//!   (`mapreduce/ledger.rs`). A query does that in the cases of `scheduler/recovery.rs`, and restarts in all others.
 //! - A job reads one version of each file, and its output appears by one rename or not at all.
 //! - The leader checks the user's rights, and tasks act as their node. So sessions have none of DataFusion's own ways to
 //!   open a path.

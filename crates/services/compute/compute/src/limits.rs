@@ -88,6 +88,9 @@ pub const GRAPH_ATTEMPTS_MAX: u32 = 200;
 /// See [`GRAPH_ATTEMPTS_MAX`].
 pub const GRAPH_RETRY_DELAY: Duration = Duration::from_millis(2);
 
+/// The interval at which the leader checks whether a cancelled job is still being planned, which takes tens of milliseconds.
+pub const PLANNING_CHECK_INTERVAL: Duration = Duration::from_millis(10);
+
 // --- files ---
 
 /// The maximum number of files that one name stands for. Every task of a scan gets the whole list, about 150 bytes for each.

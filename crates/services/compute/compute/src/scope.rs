@@ -11,14 +11,28 @@ use tokio::sync::{OnceCell, mpsc};
 
 use crate::error::Error;
 use crate::limits::NOTICES_MAX;
+use crate::network::dial::Dialer;
 use crate::network::pool::Connections;
 use crate::scheduler::leader_term::LeaderTerm;
 use crate::storage::Storage;
 
+/// The job that a request runs as.
+#[derive(Clone)]
+pub(crate) struct JobAttempt {
+    /// The id that `synod job` shows.
+    pub(crate) id: String,
+    /// Whether the job is recorded in group 0. Otherwise it has only this attempt.
+    pub(crate) is_durable: bool,
+    /// Counts from 1.
+    pub(crate) attempt: u32,
+}
+
 /// One attempt of a request. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Scope {
+    pub(crate) job: JobAttempt,
     pub(crate) leader_term: Arc<LeaderTerm>,
+    pub(crate) dialer: Dialer,
     /// Connections to executors, from which results are fetched.
     pub(crate) connections: Arc<Connections>,
     /// The user's access to the default key space. The request ends when a right that it
@@ -37,7 +51,9 @@ pub(crate) struct Scope {
 impl Scope {
     /// Also returns the receiver of the notices.
     pub(crate) fn new(
+        job: JobAttempt,
         leader_term: Arc<LeaderTerm>,
+        dialer: Dialer,
         connections: Arc<Connections>,
         access: Access,
         files: Option<Files>,
@@ -46,7 +62,18 @@ impl Scope {
         let storage = Storage::new(access.clone(), files.clone());
         let (items, noticed) = Default::default();
         (
-            Self { leader_term, connections, access, storage, files, items, notices, noticed },
+            Self {
+                job,
+                leader_term,
+                dialer,
+                connections,
+                access,
+                storage,
+                files,
+                items,
+                notices,
+                noticed,
+            },
             received,
         )
     }

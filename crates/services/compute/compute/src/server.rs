@@ -18,6 +18,7 @@ use tonic::transport::Server;
 use crate::executor::cancel::Canceller;
 use crate::gateway::Gateway;
 use crate::limits;
+use crate::mapreduce::Shuffle;
 use crate::network::dial::ByteStream;
 use crate::scheduler::assign::Assigner;
 use crate::scheduler::leader_term::LeaderTerm;
@@ -27,6 +28,7 @@ use crate::topics::TopicReader;
 use crate::wire::compute_server::ComputeServer;
 use crate::wire::jobs_server::JobsServer;
 use crate::wire::partitions_server::PartitionsServer;
+use crate::wire::shuffle_server::ShuffleServer;
 use crate::wire::wake_server::WakeServer;
 
 /// Serves until no more streams can arrive.
@@ -37,6 +39,7 @@ pub(crate) async fn serve(
     leader_term: watch::Receiver<Option<Arc<LeaderTerm>>>,
     gateway: Gateway,
     topics: Arc<TopicReader>,
+    shuffle: Arc<Shuffle>,
 ) {
     let flight = BallistaFlightService::new(executor.work_dir().to_owned());
     let bytes = limits::MESSAGE_BYTES_MAX;
@@ -56,6 +59,7 @@ pub(crate) async fn serve(
         .add_service(ExecutorGrpcServer::new(Canceller(executor)))
         .add_service(WakeServer::new(WakeService::new(leader_term)))
         .add_service(PartitionsServer::from_arc(topics))
+        .add_service(ShuffleServer::from_arc(shuffle).max_decoding_message_size(bytes))
         .add_service(JobsServer::new(gateway.clone()))
         .add_service(ComputeServer::new(gateway))
         .serve_with_incoming(streams(incoming, local))

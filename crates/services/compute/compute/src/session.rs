@@ -82,7 +82,13 @@ impl Sessions {
         Ok(Self { config, overrides, codec, runtime, recovers_jobs })
     }
 
-    /// Returns whether jobs that lost an executor continue.
+    /// Adds a service of the node that tasks find in their configuration.
+    pub(crate) fn with_extension<T: Send + Sync + 'static>(mut self, service: Arc<T>) -> Self {
+        self.config.set_extension(service);
+        self
+    }
+
+    /// Returns whether all jobs that lost an executor continue.
     pub(crate) fn recovers_jobs(&self) -> bool {
         self.recovers_jobs
     }

@@ -102,11 +102,77 @@ fn a_node_lost_in_the_middle_changes_nothing_in_the_answer() {
     let usual = undisturbed(&cluster, &query);
     let running = Running::start(&cluster, 2, query);
     let progress = running.wait_for_the_middle();
+    let input = cluster.path(&format!("node3/compute/work/{}/1", progress.job));
+    let loses_input = input.exists();
     cluster.kill(3);
     let (answer, took, seen) = running.finish(&cluster);
     assert_eq!(answer.unwrap(), expected);
-    assert!(seen.last().unwrap().attempt > 1, "the scheduler recovered the job: see job.rs");
+    let has_restarted = seen.last().unwrap().attempt > 1;
+    assert!(has_restarted || !loses_input, "the scheduler recovered the job: see recovery.rs");
     println!("node lost at {progress:?}: {took:?} instead of {usual:?}");
+}
+
+/// A condition that holds for every sale, and takes about a tenth of a second for each file.
+const SLOW_CONDITION: &str = "length(md5(repeat(item, 4000))) = 32";
+
+/// Runs a query whose slow stage reads files, and kills node 3 while it has finished and running tasks of that stage.
+/// `finished_before` is the number of partitions of its fast stages that read files. The query must not restart.
+fn assert_continues(select: &str, finished_before: u64) {
+    let mut cluster = cluster();
+    let select = select.replace("DIRECTORY", cluster.directory.path().to_str().unwrap());
+    let expected = cluster.expected(&select.replace("CONDITION", "true"));
+    let select = select.replace("CONDITION", SLOW_CONDITION);
+    let query = format!("SET datafusion.execution.target_partitions = {FILES}; {select}");
+    let running = Running::start(&cluster, 2, query);
+    let done = || running.progress.recv_timeout(TEST_TIMEOUT).unwrap().partitions_done;
+    while u64::from(done()) < finished_before + FILES / 4 {}
+    while cluster.engine(3).tasks() == 0 {
+        assert!(!running.answer.is_finished(), "the query is too short to be caught");
+        std::thread::yield_now();
+    }
+    cluster.kill(3);
+    let (answer, _, seen) = running.finish(&cluster);
+    assert_eq!(answer.unwrap(), expected);
+    assert_eq!(seen.last().unwrap().attempt, 1);
+}
+
+#[test]
+fn a_query_repeats_only_the_lost_tasks_of_a_stage_that_reads_files() {
+    let select = "SELECT customer, count(*) AS sales, sum(amount) AS total \
+                  FROM 'DIRECTORY/sales/' WHERE CONDITION GROUP BY customer";
+    assert_continues(select, 0);
+}
+
+#[test]
+fn a_query_returns_the_rows_of_a_repeated_task_of_its_last_stage_once() {
+    assert_continues("SELECT id, amount FROM 'DIRECTORY/sales/' WHERE CONDITION", 0);
+}
+
+#[test]
+fn a_query_repeats_the_lost_tasks_of_a_finished_stage_that_nothing_has_read_yet() {
+    let select = "SELECT a.id, b.amount FROM (SELECT * FROM 'DIRECTORY/sales/' WHERE CONDITION) a \
+                  FULL JOIN 'DIRECTORY/sales/' b ON a.id = b.id + 1";
+    assert_continues(select, FILES);
+}
+
+#[test]
+fn a_query_does_not_notice_the_loss_of_a_node_that_it_has_not_used() {
+    let mut cluster = Cluster::start(3);
+    data::sales_csv(&cluster.path("sales.csv"), 0, 16 * rows(), 50);
+    let path = cluster.path("sales.csv");
+    let query = format!("SELECT id FROM '{}' WHERE {SLOW_CONDITION}", path.display());
+    let expected = cluster.expected(&format!("SELECT id FROM '{}'", path.display()));
+    let running = Running::start(&cluster, 1, query);
+    while (1..=3).all(|node| cluster.engine(node).tasks() == 0) {
+        assert!(!running.answer.is_finished(), "the query is too short to be caught");
+        std::thread::yield_now();
+    }
+    let idle = (2..=3).find(|node| cluster.engine(*node).tasks() == 0).unwrap();
+    cluster.engine(1).node_lost(StoreId(idle));
+    cluster.kill(idle);
+    let (answer, _, seen) = running.finish(&cluster);
+    assert_eq!(answer.unwrap(), expected);
+    assert!(seen.iter().all(|progress| progress.attempt == 1));
 }
 
 /// The answer of a query during which node 3 was lost, and whether that is what it should be.

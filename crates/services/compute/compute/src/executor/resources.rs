@@ -25,8 +25,8 @@ pub(crate) fn is_out_of_memory(status: &tonic::Status) -> bool {
 /// The limits of one node's tasks.
 pub(crate) struct Resources {
     config: EngineConfig,
-    /// Has a directory of shuffle data for each job.
-    work: PathBuf,
+    /// Each has a directory of shuffle data for each job.
+    shuffle_directories: Vec<PathBuf>,
     /// The job that must end, by the last measurement. Each running task has a receiver.
     excess: watch::Sender<Option<(String, Error)>>,
 }
@@ -40,8 +40,8 @@ struct Usage {
 }
 
 impl Resources {
-    pub(crate) fn new(config: EngineConfig, work: PathBuf) -> Arc<Self> {
-        Arc::new(Self { config, work, excess: watch::Sender::new(None) })
+    pub(crate) fn new(config: EngineConfig, shuffle_directories: Vec<PathBuf>) -> Arc<Self> {
+        Arc::new(Self { config, shuffle_directories, excess: watch::Sender::new(None) })
     }
 
     /// Measures the disk while tasks run. Never returns.
@@ -66,8 +66,8 @@ impl Resources {
     }
 
     fn measure(&self) -> Option<Usage> {
-        let disk = rustix::fs::statvfs(&self.work).ok()?;
-        let jobs = std::fs::read_dir(&self.work).ok()?.flatten();
+        let disk = rustix::fs::statvfs(&self.config.directory).ok()?;
+        let jobs = self.shuffle_directories.iter().flat_map(std::fs::read_dir).flatten().flatten();
         let largest = jobs
             .map(|job| (bytes_in(&job.path()), job.file_name().to_string_lossy().into_owned()))
             .max()?;
@@ -165,7 +165,7 @@ mod tests {
     fn judged(total: u64, free: u64, largest: u64) -> Option<String> {
         let config = EngineConfig { disk_bytes: 1 << 30, ..EngineConfig::new(PathBuf::new()) };
         let usage = Usage { total, free, largest: (largest, "job".to_owned()) };
-        Resources::new(config, PathBuf::new()).judge(usage).map(|(_, error)| error.to_string())
+        Resources::new(config, Vec::new()).judge(usage).map(|(_, error)| error.to_string())
     }
 
     #[test]

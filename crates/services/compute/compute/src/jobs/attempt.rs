@@ -12,7 +12,7 @@ use super::{Inner, JobRequest, Replies, limits, send};
 use crate::limits::REPLIES_QUEUE;
 use crate::network::presence::missing_engines;
 use crate::scheduler::leader_term::LeaderTerm;
-use crate::scope::Scope;
+use crate::scope::{JobAttempt, Scope};
 use crate::storage::Storage;
 use crate::wire::Job;
 
@@ -28,8 +28,10 @@ pub(super) async fn run<R: JobRequest>(
     let access = live.borrow().caller.access(&inner.access_control, request.name());
     let mut idle = access.members();
     idle.retain(|member| !leader_term.has_executor(StoreId(member.id)));
+    let job = attempt_of(&live.borrow().job);
+    let (dialer, connections) = (inner.dialer.clone(), inner.connections.clone());
     let (scope, notices) =
-        Scope::new(leader_term.clone(), inner.connections.clone(), access, inner.files.clone());
+        Scope::new(job, leader_term.clone(), dialer, connections, access, inner.files.clone());
     if let Some(missing) = missing_engines(&inner.dialer, idle).await {
         scope.notice(format!("the job runs on fewer nodes; {missing}"));
     }
@@ -42,6 +44,10 @@ pub(super) async fn run<R: JobRequest>(
     }
     let Job { done, arrow, rows, notices, .. } = live.borrow().job.clone();
     Ok(JobResult { done, arrow, rows, notices })
+}
+
+fn attempt_of(job: &Job) -> JobAttempt {
+    JobAttempt { id: job.id.clone(), is_durable: job.durable, attempt: job.attempt }
 }
 
 /// Passes on the replies of an attempt, and its notices before the replies that follow them.

@@ -1,4 +1,4 @@
-//! Serialization of the MapReduce operator, without its input.
+//! Serialization of the MapReduce operator.
 //!
 //! A task gets the request itself, and checks it again. Scheduler and executors are of one release.
 
@@ -6,13 +6,12 @@ use std::sync::Arc;
 
 use datafusion::common::internal_datafusion_err;
 use datafusion::error::Result;
-use datafusion::execution::TaskContext;
 use datafusion::physical_plan::ExecutionPlan;
 use prost::Message;
 
 use super::job::Job;
-use super::operator::{Stage, TaskExec, only_input};
-use super::task::Shared;
+use super::operator::TaskExec;
+use super::work::{Places, ReduceInput, Shared, Work};
 use crate::storage::InputFile;
 use crate::wire::MapReduceRequest;
 
@@ -25,35 +24,41 @@ struct Encoded {
     others: Vec<u8>,
     #[prost(bytes = "vec", repeated, tag = "3")]
     cuts: Vec<Vec<u8>>,
+    #[prost(message, optional, tag = "4")]
+    reduce_input: Option<ReduceInput>,
 }
 
-/// The stage, the staging directory, and the versions of files.
-type Others = (Stage, String, Vec<Option<InputFile>>);
+/// The work, its places, and the versions of files.
+type Others = (Work, Places, Vec<Option<InputFile>>);
 
 /// Encodes the MapReduce operator. Returns `None` for any other operator.
 pub(crate) fn encode(node: &Arc<dyn ExecutionPlan>) -> Option<Result<Vec<u8>>> {
-    let TaskExec { stage, shared, .. } = node.downcast_ref()?;
-    let Shared { job, staging, versions, cuts } = &**shared;
-    let others = serde_json::to_vec(&(stage, staging, versions)).expect("they are plain data");
+    let TaskExec { shared, work, .. } = node.downcast_ref()?;
+    let Shared { job, places, versions, cuts } = &**shared;
+    let others = serde_json::to_vec(&(work, places, versions)).expect("they are plain data");
     let mut request = job.request.clone();
     // Tasks have their splits, and need to know only whether any input is stored.
     request.inputs.sort_by_key(|input| !crate::storage::is_stored(input));
     request.inputs.truncate(1);
-    let cuts = if *stage == Stage::Map { cuts.to_vec() } else { Vec::new() };
-    Some(Ok(Encoded { request, others, cuts }.encode_to_vec()))
+    let (cuts, reduce_input) = match work {
+        Work::Sample(_) => (Vec::new(), None),
+        Work::Map { .. } => (cuts.to_vec(), None),
+        Work::Reduce { input, .. } => (Vec::new(), Some(ReduceInput::clone(input))),
+    };
+    Some(Ok(Encoded { request, others, cuts, reduce_input }.encode_to_vec()))
 }
 
-/// Decodes what [`encode`] has encoded, and gives it `inputs`.
-pub(crate) fn decode(
-    bytes: &[u8],
-    inputs: &[Arc<dyn ExecutionPlan>],
-    _context: &TaskContext,
-) -> Result<Arc<dyn ExecutionPlan>> {
+/// Decodes what [`encode`] has encoded.
+pub(crate) fn decode(bytes: &[u8]) -> Result<Arc<dyn ExecutionPlan>> {
     let damaged = || internal_datafusion_err!("cannot decode a MapReduce operator");
-    let Encoded { request, others, cuts } = Encoded::decode(bytes).map_err(|_| damaged())?;
-    let (stage, staging, versions) =
+    let Encoded { request, others, cuts, reduce_input } =
+        Encoded::decode(bytes).map_err(|_| damaged())?;
+    let (mut work, places, versions) =
         serde_json::from_slice::<Others>(&others).map_err(|_| damaged())?;
+    if let Work::Reduce { input, .. } = &mut work {
+        *input = Arc::new(reduce_input.ok_or_else(damaged)?);
+    }
     let shared =
-        Shared { job: Arc::new(Job::check(request)?), staging, versions, cuts: cuts.into() };
-    Ok(TaskExec::above(only_input(inputs)?, stage, Arc::new(shared)))
+        Shared { job: Arc::new(Job::check(request)?), places, versions, cuts: cuts.into() };
+    Ok(TaskExec::leaf(Arc::new(shared), work))
 }

@@ -1,7 +1,7 @@
 //! Counters: those that programs report, and Hadoop's counters of records.
 //!
-//! An attempt sends its counters on with its lines. The engine discards both if the attempt fails,
-//! so only successful attempts count.
+//! An attempt stores its counters with its lines. A job uses the lines of exactly one successful attempt
+//! of each task, so it counts each task once.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};

@@ -1,41 +1,28 @@
-//! One run of a job on the leader: finds the input, has the engine run the tasks, and publishes the
-//! output.
+//! One attempt of a job on the leader: finds the input, has the missing tasks run, and publishes the output.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use ballista_scheduler::scheduler_server::event::SubmitPlan;
-use datafusion::physical_plan::ExecutionPlan;
-use futures::TryStreamExt;
-use tonic::Status;
+use tonic::{Code, Status};
 
 use super::counters::Tally;
+use super::dispatch::Dispatcher;
 use super::done::{parse_summary, summary};
+use super::fingerprint::Fingerprint;
 use super::job::Job;
+use super::ledger::Ledger;
+use super::limits::RECORDS_CLUSTER_VERSION;
 use super::output::{Beginning, StagedOutput};
-use super::plan::{job_plan, sample_plan};
-use super::rows::{Report, Row, Sample};
-use super::task::Shared;
-use super::{inputs, sample};
+use super::records::{self, Cuts, Record};
+use super::submitter::Submitter;
+use super::work::{Places, Shared};
+use super::{inputs, sample, sampling};
 use crate::error::Error;
-use crate::scheduler::job::{ProgressSender, SubmittedJob};
-use crate::scheduler::results;
+use crate::scheduler::job::ProgressSender;
 use crate::scope::Scope;
 use crate::storage::{InputFile, PARTS_MAX, Storage, is_stored};
 use crate::wire::job_file::Source;
 use crate::wire::{JobFile, MapReduceDone};
-
-/// The settings of a job's session.
-const SETTINGS: [(&str, &str); 5] = [
-    // Programs are expensive, and a failure must not repeat the whole share of a node.
-    ("ballista.scheduler.max_partitions_per_task", "1"),
-    // A row is a block of lines, and joining rows would only copy them.
-    ("datafusion.execution.batch_size", "1"),
-    ("ballista.shuffle.sort_based.batch_size", "1"),
-    // What a map task has sorted at once; the writer then needs as much again to encode it.
-    ("ballista.shuffle.sort_based.memory_limit_per_task_bytes", "134217728"),
-    // LZ4 takes about as much CPU time as the sort.
-    ("ballista.shuffle.compression.codec", "none"),
-];
 
 /// Runs a job to its end, unless it has published its output before.
 pub(crate) async fn run(
@@ -43,81 +30,104 @@ pub(crate) async fn run(
     job: Job,
     progress: &impl ProgressSender,
 ) -> Result<MapReduceDone, Status> {
-    let (job, engine) = (Arc::new(job), Engine { scope, progress });
-    let summary =
-        match StagedOutput::begin(&scope.storage, &job.request.output, &job.request.id).await? {
-            Beginning::Done(summary) => summary,
-            Beginning::New(output) => {
-                let (parts, done) = engine.write_parts(&job, output.staging()).await?;
-                output.publish(parts, summary(&job.request.id, &done)).await?
-            }
-        };
-    Ok(parse_summary(&summary)?)
+    // Only the end of a durable job removes what its attempts have left.
+    let has_records = scope.job.is_durable && scope.cluster_version() >= RECORDS_CLUSTER_VERSION;
+    let (url, id) = (&job.request.output, job.request.id.clone());
+    let output = match StagedOutput::begin(&scope.storage, url, &id, has_records).await? {
+        Beginning::Done(summary) => return Ok(parse_summary(&summary)?),
+        Beginning::New(output) => output,
+    };
+    let attempt = Attempt { scope, job: Arc::new(job), output: &output, has_records, progress };
+    let (parts, done) = collect(&attempt.job, &attempt.write_parts().await?)?;
+    match output.publish(parts, summary(&id, &done)).await.map_err(Status::from) {
+        Ok(summary) => Ok(parse_summary(&summary)?),
+        // A former leader that does not know of its successor may have taken some parts to publish them itself.
+        Err(error) if error.code() == Code::Internal && has_records && scope.job.attempt > 1 => {
+            Err(Status::unavailable(error.message()))
+        }
+        Err(error) => Err(error),
+    }
 }
 
 /// The staged URL and the name of each part.
 type Parts = Vec<(String, String)>;
 
-struct Engine<'a, P> {
+struct Attempt<'a, P> {
     scope: &'a Scope,
+    job: Arc<Job>,
+    output: &'a StagedOutput,
+    has_records: bool,
     progress: &'a P,
 }
 
-impl<P: ProgressSender> Engine<'_, P> {
-    async fn write_parts(
-        &self,
-        job: &Arc<Job>,
-        staging: String,
-    ) -> Result<(Parts, MapReduceDone), Status> {
-        let files = inputs::resolve(&self.scope.storage, &job.request.inputs).await?;
-        let splits = inputs::splits(&files, job.split_bytes())?;
-        let count = count_parts(job, splits.len())?;
-        let versions = versions(&self.scope.storage, &job.request.files).await?;
-        let mut shared = Shared { job: job.clone(), staging, versions, cuts: Arc::new([]) };
-        if job.request.sorted && count > 1 {
-            shared.cuts = sample::cuts(self.sample(&shared, &files).await?, count).into();
+impl<P: ProgressSender> Attempt<'_, P> {
+    async fn write_parts(&self) -> Result<Ledger, Status> {
+        let request = &self.job.request;
+        let files = inputs::resolve(&self.scope.storage, &request.inputs).await?;
+        let splits = inputs::splits(&files, self.job.split_bytes())?;
+        let count = count_parts(&self.job, splits.len())?;
+        let mut shared = self.shared().await?;
+        let submitter = Submitter::new(self.scope).await?;
+        let recorded = self.records_of_earlier_attempts().await?;
+        if request.sorted && count > 1 {
+            shared.cuts = self.cuts(&submitter, &shared, &files, &recorded).await?.into();
         }
-        let reports =
-            self.execute(job_plan(Arc::new(shared), &splits).map_err(Error::from)?).await?;
-        Ok(collect(job, count, reports)?)
+
+        let of_job = Fingerprint::of_job(request, &shared.versions);
+        let of_job = shared.cuts.iter().fold(of_job, |hash, cut| hash.bytes(cut));
+        let mut ledger = Ledger::new(&of_job, splits, request.reduces);
+        for part in recorded.into_iter().filter_map(|record| record.part) {
+            ledger.add_part(part);
+        }
+        let mut dispatcher = Dispatcher::new(&submitter, shared, self.output, ledger);
+        if self.scope.job.attempt > 1 {
+            dispatcher.resume().await?;
+        }
+        dispatcher.run(self.progress).await
     }
 
-    async fn sample(&self, shared: &Shared, files: &[InputFile]) -> Result<Vec<Sample>, Status> {
-        let (windows, weights): (Vec<_>, Vec<_>) =
-            sample::windows(files, shared.job.request.reduces).into_iter().unzip();
-        if windows.is_empty() {
+    /// Returns what all tasks are given, without cuts.
+    async fn shared(&self) -> Result<Shared, Error> {
+        let versions = versions(&self.scope.storage, &self.job.request.files).await?;
+        let places = Places {
+            job_id: self.scope.job.id.clone(),
+            staging: self.output.staging(),
+            has_records: self.has_records,
+        };
+        Ok(Shared { job: self.job.clone(), places, versions, cuts: Arc::new([]) })
+    }
+
+    async fn records_of_earlier_attempts(&self) -> Result<Vec<Record>, Error> {
+        if !self.has_records || self.scope.job.attempt == 1 {
             return Ok(Vec::new());
         }
-        let plan = sample_plan(Arc::new(shared.clone()), &windows).map_err(Error::from)?;
-        let weighted = |Report { task, samples, .. }| {
-            let weight = weights[task as usize];
-            samples.into_iter().map(move |it| Sample { records: it.records * weight, ..it })
-        };
-        Ok(self.execute(plan).await?.into_iter().flat_map(weighted).collect())
+        records::read(self.output, &BTreeSet::new()).await
     }
 
-    /// Runs a plan, and returns the reports of its last stage.
-    async fn execute(&self, plan: Arc<dyn ExecutionPlan>) -> Result<Vec<Report>, Status> {
-        let Scope { leader_term, connections, .. } = self.scope;
-        let (session, plan) = (self.scope.session(&SETTINGS).await?, SubmitPlan::Physical(plan));
-        let mut job = SubmittedJob::submit(leader_term.clone(), "mapreduce", session, plan).await?;
-        let mut reports = Vec::new();
-        for location in job.finish(self.progress).await? {
-            let mut batches = results::fetch(leader_term, connections, location).await?;
-            while let Some(batch) = batches.try_next().await.map_err(lost)? {
-                for (_, row) in Row::decode(&batch).map_err(Error::from)? {
-                    if let Row::Report(report) = row {
-                        reports.push(report);
-                    }
-                }
-            }
+    /// Returns the cuts that an earlier attempt has recorded for these files, or else samples the files.
+    async fn cuts(
+        &self,
+        submitter: &Submitter<'_>,
+        shared: &Shared,
+        files: &[InputFile],
+        recorded: &[Record],
+    ) -> Result<Vec<Vec<u8>>, Status> {
+        let of_job = Fingerprint::of_job(&self.job.request, &shared.versions);
+        let fingerprint = files.iter().fold(of_job, Fingerprint::file).finish();
+        let mut recorded = recorded.iter().filter_map(|record| record.cuts.as_ref());
+        if let Some(cuts) = recorded.find(|cuts| cuts.fingerprint == fingerprint) {
+            return Ok(cuts.keys.clone());
         }
-        Ok(reports)
+        let samples = sampling::run(submitter, shared, files, self.progress).await?;
+        let keys = sample::cuts(samples, self.job.request.reduces);
+        if self.has_records {
+            let record =
+                Record { part: None, cuts: Some(Cuts { fingerprint, keys: keys.clone() }) };
+            let storage = Storage::new(self.scope.access.as_node(), self.scope.files.clone());
+            record.write(&storage, &format!("{}cuts", shared.places.staging)).await?;
+        }
+        Ok(keys)
     }
-}
-
-fn lost(cause: datafusion::error::DataFusionError) -> Error {
-    Error::unavailable(format!("the report of a task was lost with its node: {cause}"))
 }
 
 fn count_parts(job: &Job, splits: usize) -> Result<u32, Error> {
@@ -151,27 +161,16 @@ async fn version(storage: &Storage, url: &str) -> Result<InputFile, Error> {
     found.ok_or_else(|| Error::invalid(text).about(url))
 }
 
-/// Fails unless there is exactly one report for each part.
-fn collect(
-    job: &Job,
-    count: u32,
-    mut reports: Vec<Report>,
-) -> Result<(Parts, MapReduceDone), Error> {
-    reports.sort_by_key(|report| report.task);
-    if !reports.iter().filter(|it| it.written.is_some()).map(|it| it.task).eq(0..count) {
-        return Err(Error::failed(format!(
-            "the engine did not return each of {count} parts once, so there is no output; \
-             this is a bug, please report it"
-        )));
-    }
-    let (mut parts, tally) = (Vec::new(), Tally::default());
-    let mut done = MapReduceDone { parts: count, ..MapReduceDone::default() };
-    for Report { task, counters, written, .. } in reports {
-        tally.merge(counters)?;
-        let Some(written) = written else { continue };
-        done.records += written.records;
-        done.bytes += written.bytes;
-        parts.push((written.url, job.part_name(task)));
+/// Returns the parts of a complete ledger, and their totals.
+fn collect(job: &Job, ledger: &Ledger) -> Result<(Parts, MapReduceDone), Error> {
+    assert!(ledger.is_complete(), "only a complete output is published");
+    let (mut parts, mut done, tally) = (Vec::new(), MapReduceDone::default(), Tally::default());
+    for part in ledger.parts() {
+        tally.merge(part.counters.clone())?;
+        done.parts += 1;
+        done.records += part.records;
+        done.bytes += part.bytes;
+        parts.push((part.url.clone(), job.part_name(part.number)));
     }
     Ok((parts, MapReduceDone { counters: tally.list(), ..done }))
 }
@@ -179,25 +178,11 @@ fn collect(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::mapreduce::rows::Written;
     use crate::wire::MapReduceRequest;
 
     fn job(output: &str, reduces: u32) -> Job {
         let (id, inputs, output) = ("job".into(), vec!["/in".into()], output.into());
         Job::check(MapReduceRequest { id, inputs, output, reduces, ..<_>::default() }).unwrap()
-    }
-
-    #[test]
-    fn a_missing_or_repeated_part_is_no_output() {
-        let report = |task: &u32| Report {
-            task: *task,
-            written: Some(Written::default()),
-            ..Report::default()
-        };
-        let is_complete =
-            |parts: &[u32]| collect(&job("/out", 2), 2, parts.iter().map(report).collect()).is_ok();
-        assert!(is_complete(&[1, 0]));
-        assert!(!is_complete(&[0]) && !is_complete(&[0, 0, 1]) && !is_complete(&[1, 2]));
     }
 
     #[test]

@@ -6,7 +6,7 @@ use std::time::Duration;
 /// a process does not matter, and small enough that a lost task costs only seconds.
 pub const SPLIT_BYTES_DEFAULT: u64 = 64 << 20;
 
-/// The maximum number of splits of a job. Each is a task that the scheduler keeps in memory.
+/// The maximum number of splits of a job. The leader keeps each in memory, and every reducer gets a list of them.
 pub const SPLITS_MAX: usize = 100_000;
 
 /// How much a map task asks for behind its split, in bytes, to find the end of the last line without
@@ -26,11 +26,11 @@ pub const LINE_BYTES_MAX: usize = 16 << 20;
 /// The maximum number of sort keys, and of partition keys. Each sort key may copy its line.
 pub const KEY_RANGES_MAX: usize = 32;
 
-/// The size of the blocks of lines that tasks exchange, in bytes. The engine's cost for each row
+/// The size of the blocks of lines that tasks exchange, in bytes. The cost of each read and message
 /// does not matter at this size.
 pub const BLOCK_BYTES: usize = 1 << 20;
 
-/// The memory that a block occupies besides its lines, in bytes: the engine's description of it.
+/// The memory that a block occupies besides its lines, in bytes: its description, and its share of a message.
 pub const BLOCK_OVERHEAD_BYTES: usize = 1 << 10;
 
 /// The maximum size of the buffer in which a map task sorts, in bytes. It holds a default split of
@@ -45,9 +45,27 @@ pub const MERGE_BYTES_MAX: usize = 256 << 20;
 /// runs would need more memory to merge than they save.
 pub const BUFFER_BYTES_MIN: usize = 8 << 20;
 
-/// The maximum size of what one map task has for one reducer, in bytes, that the engine may fetch.
-/// It holds such a piece in memory as a whole, so larger ones are streamed.
-pub const BUFFERED_PIECE_BYTES_MAX: u64 = 32 << 20;
+/// The number of tasks that a job submits at a time for each core of the cluster. One runs, and the other waits, so that an
+/// executor gets its next task with the poll that reports the last one.
+pub const SUBMITTED_TASKS_PER_CORE: usize = 2;
+/// The minimum of that number for the whole cluster, because a new leader does not know all executors at once.
+pub const SUBMITTED_TASKS_MIN: usize = 8;
+
+/// How often one task may be interrupted by the loss of a node or of its input. After that the attempt of the job ends, and the
+/// next one begins after a longer backoff.
+pub const INTERRUPTIONS_MAX: u32 = 4;
+
+/// How long the leader waits for a node's list of map outputs. After that, they count as lost. A busy node answers within it.
+pub const LIST_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The interval at which a node that has map outputs asks the leader whether their jobs still run.
+pub const RETENTION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The cluster version from which jobs record their parts and cuts among their staged files.
+pub const RECORDS_CLUSTER_VERSION: u32 = 5;
+
+/// The number of these records that the leader reads at once. Each is a small file.
+pub const RECORDS_AT_ONCE_MAX: usize = 32;
 
 /// The size of one read from a file or a program, in bytes. It is four times the capacity of a
 /// pipe.

@@ -25,27 +25,31 @@ const SUCCESS: &str = "_SUCCESS";
 const CREATE_ATTEMPTS_MAX: u32 = 16;
 
 /// The directory to which the attempts of one run of a job write. Dropping this removes it and its
-/// contents.
+/// contents, unless it is [kept](Self::keep).
 #[derive(Debug)]
 pub(super) struct Staging {
-    job: String,
-    output: PathBuf,
+    pub(super) job: String,
+    pub(super) output: PathBuf,
     root: PathBuf,
+    is_kept: bool,
 }
 
 impl Staging {
-    /// Creates the directory for a new run of a job, and removes those of earlier runs, whose
-    /// drivers are gone or should be. `output` must have a parent.
+    /// Creates the directory for a new run of a job. `output` must have a parent.
     pub(super) fn make(job: &str, run: u64, output: &Path) -> Result<Self, Error> {
         let parent = parent(output);
         fs::create_dir_all(parent).map_err(|cause| failed(parent, &cause))?;
-        discard(job, output);
         if fs::symlink_metadata(output).is_ok() {
             return Err(exists(output));
         }
         let root = parent.join(TEMPORARY).join(format!("{job}.{run:016x}"));
         make_run_directory(&root).map_err(|cause| failed(&root, &cause))?;
-        Ok(Self { job: job.to_owned(), output: output.to_owned(), root })
+        Ok(Self { job: job.to_owned(), output: output.to_owned(), root, is_kept: false })
+    }
+
+    /// Leaves the directory to later runs, until one commits or the job is [discarded](discard).
+    pub(super) fn keep(&mut self) {
+        self.is_kept = true;
     }
 
     /// Returns the directory in which attempts create their files.
@@ -58,21 +62,26 @@ impl Staging {
     pub(super) fn commit(self, parts: &[(String, String)], summary: &str) -> Result<String, Error> {
         let whole = self.root.join("output");
         let renamed = gather(&whole, parts, summary).and_then(|()| fs::rename(whole, &self.output));
-        if let Err(cause) = renamed {
-            return match committed(&self.job, &self.output) {
-                Some(summary) => Ok(summary),
-                None if self.output.exists() => Err(exists(&self.output)),
-                None => Err(failed(&self.output, &cause)),
-            };
-        }
+        let summary = match renamed {
+            Ok(()) => summary.to_owned(),
+            Err(cause) => match committed(&self.job, &self.output) {
+                Some(summary) => summary,
+                None if self.output.exists() => return Err(exists(&self.output)),
+                None => return Err(failed(&self.output, &cause)),
+            },
+        };
         let parent = parent(&self.output);
         sync_directory(parent).map_err(|cause| failed(parent, &cause))?;
-        Ok(summary.to_owned())
+        discard(&self.job, &self.output);
+        Ok(summary)
     }
 }
 
 impl Drop for Staging {
     fn drop(&mut self) {
+        if self.is_kept {
+            return;
+        }
         remove_run(&self.root);
         if let Some(temporary) = self.root.parent() {
             // Fails while other jobs write beside this one.
@@ -101,16 +110,30 @@ pub(super) fn committed(job: &str, output: &Path) -> Option<String> {
 
 /// Removes the directories of all runs of a job.
 pub(super) fn discard(job: &str, output: &Path) {
-    let temporary = parent(output).join(TEMPORARY);
-    let Ok(entries) = fs::read_dir(&temporary) else { return };
-    for entry in entries.flatten() {
-        let name = entry.file_name();
-        let of_job = name.to_str().and_then(|name| name.rsplit_once('.'));
-        if of_job.is_some_and(|(owner, _run)| owner == job) {
-            remove_run(&entry.path());
-        }
+    for run in runs(job, output) {
+        remove_run(&run);
     }
-    let _in_use = fs::remove_dir(temporary);
+    let _in_use = fs::remove_dir(parent(output).join(TEMPORARY));
+}
+
+/// Returns the path and the size of each file that tasks of any run have written.
+pub(super) fn staged_files(job: &str, output: &Path) -> Vec<(String, u64)> {
+    let describe = |path: PathBuf| {
+        let size = fs::metadata(&path).ok()?.len();
+        Some((path.into_os_string().into_string().ok()?, size))
+    };
+    runs(job, output).iter().flat_map(|run| entries(run)).filter_map(describe).collect()
+}
+
+/// Returns the directories of all runs of a job.
+fn runs(job: &str, output: &Path) -> Vec<PathBuf> {
+    let mut runs = entries(&parent(output).join(TEMPORARY));
+    runs.retain(|run| run.file_stem().is_some_and(|owner| owner == job));
+    runs
+}
+
+fn entries(directory: &Path) -> Vec<PathBuf> {
+    fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path()).collect()
 }
 
 /// Renames the directory first. Its run may still be committing, and must not publish a directory
@@ -212,15 +235,16 @@ mod tests {
     }
 
     #[test]
-    fn a_second_run_of_a_job_stops_the_first_and_both_agree_on_the_outcome() {
+    fn a_later_run_publishes_the_parts_of_a_kept_one_and_both_agree_on_the_outcome() {
         let directory = tempfile::tempdir().unwrap();
         let output = directory.path().join("out");
-        let first = Staging::make("1", 1, &output).unwrap();
-        let parts_of_first = write_part(&first, "a", "x");
+        let mut first = Staging::make("1", 1, &output).unwrap();
+        first.keep();
+        let parts = write_part(&first, "a", "x");
         let second = Staging::make("1", 2, &output).unwrap();
-        assert!(!first.root().exists(), "its driver should be gone");
-        let parts = write_part(&second, "b", "x");
+        assert_eq!(staged_files("1", &output), [(parts[0].0.clone(), 1)]);
         let summary = second.commit(&parts, "job 1\nrun 2\n").unwrap();
-        assert_eq!(first.commit(&parts_of_first, "job 1\nrun 1\n"), Ok(summary));
+        assert_eq!(names(directory.path()), ["out"]);
+        assert_eq!(first.commit(&parts, "job 1\nrun 1\n"), Ok(summary));
     }
 }

@@ -1,9 +1,8 @@
-//! A map task: runs the mapper on a split, sorts and combines its output, and sends it to the parts.
+//! A map task: runs the mapper on a split, sorts and combines its output, and keeps it for the reducers.
 
-use datafusion::common::internal_err;
 use datafusion::common::runtime::SpawnedTask;
 use datafusion::error::Result;
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::{StreamExt, stream};
 
 use super::counters::{COMBINE_INPUT, COMBINE_OUTPUT, MAP_INPUT, MAP_OUTPUT};
 use super::failure::transient;
@@ -12,53 +11,47 @@ use super::limits::{SORT_BYTES_MAX, SPLIT_MARGIN_BYTES};
 use super::lines::{Text, WholeLines};
 use super::memory::Memory;
 use super::part::write_part;
-use super::partition::{Partitioner, Salts};
-use super::rows::{Report, Row};
+use super::partition::Partitioner;
+use super::report::{Mapped, Part, Report};
 use super::sample::samples;
-use super::shuffle::Rows;
 use super::sorter::{Sorted, Sorter};
 use super::split::Split;
-use super::task::{Programs, Shared, Task};
+use super::task::{Programs, Task};
+use super::work::Shared;
 
-pub(super) async fn run(task: Task, input: Rows) -> Result<()> {
-    let split = only_split(input).await?;
-    let programs = task.map_programs(&split).await?;
-    let report = Report { task: split.index, ..Report::default() };
+pub(super) async fn run(task: &Task, split: &Split, fingerprint: u64) -> Result<Report> {
+    let programs = task.map_programs(split).await?;
     let reduces = task.job().request.reduces;
     if reduces == 0 {
-        let written = write_part(&task, split.index, mapped(&task, &programs, &split)).await?;
-        return task.report(0, Report { written: Some(written), ..report }).await;
+        let part = Part { number: split.index, fingerprint, ..Part::default() };
+        return write_part(task, part, mapped(task, &programs, split)).await;
     }
-    let salts = Salts::find(reduces)?;
-    for part in (0..reduces).filter(|_| split.index == 0) {
-        task.send(salts.of_part(part), Row::Block(<_>::default())).await?;
-    }
-    let mut output = MapOutput::new(&task, &programs, &split, partitioner(&task.shared));
-    while let Some(sorted) = output.next().await? {
+    let not_written = |cause: std::io::Error| {
+        transient(format!("map output cannot be written on node {}: {cause}", task.engine.name))
+    };
+    let file = task.shuffle.outputs.create(&task.shared.places.job_id, &task.attempt, reduces);
+    let mut file = file.map_err(not_written)?;
+    let mut lines = SortedOutput::new(task, &programs, split, partitioner(&task.shared));
+    while let Some(sorted) = lines.next().await? {
         for (part, block) in sorted.into_blocks() {
-            task.send(salts.of_part(part), Row::Block(block.into())).await?;
+            file.writer.add_block(part, &block).map_err(not_written)?;
+            tokio::task::yield_now().await;
         }
     }
-    task.report(salts.of_part(0), report).await
+    let output = file.commit(split.index, fingerprint, task.tally.list()).map_err(not_written)?;
+    let mapped = Mapped { store: task.shuffle.dialer.store().0, output };
+    Ok(Report { mapped: Some(mapped), ..Report::default() })
 }
 
 /// Maps a window of the input, and reports a sample of the keys.
-pub(super) async fn sample(task: Task, input: Rows) -> Result<()> {
-    let window = only_split(input).await?;
-    let programs = task.map_programs(&window).await?;
-    let mut report = Report { task: window.index, ..Report::default() };
-    let mut output = MapOutput::new(&task, &programs, &window, Partitioner::SINGLE);
-    while let Some(sorted) = output.next().await? {
+pub(super) async fn sample(task: &Task, window: &Split) -> Result<Report> {
+    let programs = task.map_programs(window).await?;
+    let mut report = Report::default();
+    let mut lines = SortedOutput::new(task, &programs, window, Partitioner::SINGLE);
+    while let Some(sorted) = lines.next().await? {
         report.samples.extend(samples(&sorted));
     }
-    task.report(0, report).await
-}
-
-async fn only_split(input: Rows) -> Result<Split> {
-    match <[_; 1]>::try_from(input.try_collect::<Vec<_>>().await?) {
-        Ok([(_, Row::Split(split))]) => Ok(split),
-        _ => internal_err!("a map task has exactly one split"),
-    }
+    Ok(report)
 }
 
 fn mapped(task: &Task, programs: &Programs<'_>, split: &Split) -> Text {
@@ -76,7 +69,7 @@ fn partitioner(Shared { job, cuts, .. }: &Shared) -> Partitioner {
 }
 
 /// The sorted and combined output of a mapper.
-struct MapOutput<'a> {
+struct SortedOutput<'a> {
     task: &'a Task,
     programs: &'a Programs<'a>,
     partitioner: Partitioner,
@@ -84,7 +77,7 @@ struct MapOutput<'a> {
     combined: Option<Buffers<'a>>,
 }
 
-impl<'a> MapOutput<'a> {
+impl<'a> SortedOutput<'a> {
     fn new(
         task: &'a Task,
         programs: &'a Programs,

@@ -18,15 +18,27 @@ use tokio_util::io::{ReaderStream, StreamReader};
 use super::failure::transient;
 use super::limits::CHUNK_BYTES;
 use super::lines::Text;
-use super::rows::Written;
+use super::records::Record;
+use super::report::{Part, Report};
 use super::task::Task;
 use crate::storage::{Compression, Storage, is_stored};
 
 type Chunks<'a> = futures::stream::BoxStream<'a, Result<Bytes>>;
 
-/// Writes whole lines, and makes them durable.
-pub(super) async fn write_part(task: &Task, part: u32, lines: Text) -> Result<Written> {
-    let url = format!("{}{}-{}", task.shared.staging, task.attempt, task.job().part_name(part));
+/// Writes whole lines, makes them durable, and records the part. `part` says which one it is, and gets the rest.
+pub(super) async fn write_part(task: &Task, part: Part, lines: Text) -> Result<Report> {
+    let (places, name) = (&task.shared.places, task.job().part_name(part.number));
+    let url = format!("{}{}-{name}", places.staging, task.attempt);
+    let (records, bytes) = write_lines(task, &url, lines).await?;
+    let part = Part { url, records, bytes, counters: task.tally.list(), ..part };
+    if places.has_records {
+        Record { part: Some(part.clone()), cuts: None }.write(&task.storage, &part.url).await?;
+    }
+    Ok(Report { part: Some(part), ..Report::default() })
+}
+
+/// Returns the number of lines, and the size of the file in bytes.
+async fn write_lines(task: &Task, url: &str, lines: Text) -> Result<(u64, u64)> {
     let (mut records, mut bytes) = (0, 0);
     let lines = lines.inspect_ok(|chunk| records += memchr_iter(b'\n', chunk).count() as u64);
     let content = match task.job().compression {
@@ -34,12 +46,12 @@ pub(super) async fn write_part(task: &Task, part: u32, lines: Text) -> Result<Wr
         None => lines.boxed(),
     };
     let content = content.inspect_ok(|chunk| bytes += chunk.len() as u64).boxed();
-    if is_stored(&url) {
-        write_stored(&task.storage, &url, content).await?;
+    if is_stored(url) {
+        write_stored(&task.storage, url, content).await?;
     } else {
-        write_local(&task.engine.name, &url, content).await?;
+        write_local(&task.engine.name, url, content).await?;
     }
-    Ok(Written { url, records, bytes })
+    Ok((records, bytes))
 }
 
 fn compress(compression: Compression, text: Chunks<'_>) -> Chunks<'_> {

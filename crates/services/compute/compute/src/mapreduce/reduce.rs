@@ -2,7 +2,6 @@
 //!
 //! A reducer runs for every part, even without records, because it may still write output.
 
-use datafusion::common::{internal_datafusion_err, internal_err};
 use datafusion::error::Result;
 use futures::{StreamExt, TryStreamExt, stream};
 
@@ -10,38 +9,39 @@ use super::counters::{REDUCE_GROUPS, REDUCE_INPUT, REDUCE_OUTPUT, Tally};
 use super::lines::Text;
 use super::merge::Merge;
 use super::part::write_part;
-use super::partition::part_of_salt;
-use super::rows::{Report, Row};
+use super::report::{Part, Report};
 use super::runs::Runs;
-use super::shuffle::Rows;
 use super::task::Task;
+use super::work::ReduceInput;
 
-pub(super) async fn run(task: Task, input: Rows) -> Result<()> {
-    let mut runs = Runs::new(task.job().order.clone(), task.runtime.clone());
-    let part = receive(&task, input, &mut runs).await?;
-    let (merge, _memory) = runs.merge()?;
-    let programs = task.reduce_programs(part).await?;
+pub(super) async fn run(
+    task: &Task,
+    number: u32,
+    fingerprint: u64,
+    input: &ReduceInput,
+) -> Result<Report> {
+    let (merge, _memory) = receive(task, number, input).await?.merge()?;
+    let programs = task.reduce_programs(number).await?;
     let lines = merged(merge, task.tally.clone());
     let output = programs.run("reduce", &task.job().reduce, lines, REDUCE_OUTPUT);
-    let written = Some(write_part(&task, part, output).await?);
-    task.report(0, Report { task: part, written, ..Report::default() }).await
+    let part = Part { number, fingerprint, input_digest: input.digest, ..Part::default() };
+    write_part(task, part, output).await
 }
 
-/// Takes all rows, and returns the part that they are for.
-async fn receive(task: &Task, mut input: Rows, runs: &mut Runs) -> Result<u32> {
-    let mut first_salt = None;
-    while let Some((salt, row)) = input.try_next().await? {
-        match row {
-            _ if salt != *first_salt.get_or_insert(salt) => {
-                return internal_err!("the engine gave records of several parts to one reducer");
+/// Reads the part's share of all map outputs. Reducers begin at different nodes, which spreads their load.
+async fn receive(task: &Task, part: u32, input: &ReduceInput) -> Result<Runs> {
+    let mut runs = Runs::new(task.job().order.clone(), task.runtime.clone());
+    let (before, from) = input.sources.split_at(part as usize % input.sources.len().max(1));
+    for source in [from, before].into_iter().flatten() {
+        let mut messages = task.shuffle.fetch(&task.shared.places.job_id, source, part);
+        while let Some(message) = messages.try_next().await? {
+            task.tally.merge(message.counters)?;
+            for block in message.blocks {
+                runs.push(block).await?;
             }
-            Row::Block(lines) => runs.push(lines).await?,
-            Row::Report(report) => task.tally.merge(report.counters)?,
-            Row::Split(_) => return internal_err!("a reducer received a split"),
         }
     }
-    let salt = first_salt.ok_or_else(|| internal_datafusion_err!("a reducer received no row"))?;
-    Ok(part_of_salt(salt, task.job().request.reduces))
+    Ok(runs)
 }
 
 fn merged(merge: Merge, tally: Tally) -> Text {

@@ -8,7 +8,7 @@ use super::limits::{
     SAMPLE_KEY_BYTES_MAX, SAMPLE_KEYS, SAMPLE_WINDOW_BYTES, SAMPLE_WINDOWS_MAX, SAMPLE_WINDOWS_MIN,
     SAMPLE_WINDOWS_PER_PART,
 };
-use super::rows::Sample;
+use super::report::Sample;
 use super::sorter::Sorted;
 use super::split::Split;
 use crate::storage::InputFile;

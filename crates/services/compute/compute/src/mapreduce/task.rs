@@ -1,73 +1,60 @@
-//! What all tasks have: the job, their programs, counters, and a way to pass rows on.
+//! What all tasks have: the job, their programs, counters, and the services of their node.
 
 use std::sync::Arc;
 
-use datafusion::arrow::record_batch::RecordBatch;
 use datafusion::error::Result;
 use datafusion::execution::TaskContext;
 use datafusion::execution::runtime_env::RuntimeEnv;
-use tokio::sync::mpsc::Sender;
 
 use super::counters::Tally;
 use super::environment::{self, attempt_name};
 use super::job::{Command, Job};
 use super::lines::{Text, terminated};
 use super::pipe::Program;
-use super::rows::{Report, Row};
+use super::shuffle::Shuffle;
 use super::split::Split;
+use super::work::Shared;
 use super::workspace::Workspace;
 use crate::config::EngineConfig;
 use crate::error::Error;
-use crate::storage::{InputFile, Storage};
-
-/// What the leader tells all tasks of one run of a job.
-#[derive(Clone, Debug)]
-pub(super) struct Shared {
-    pub(super) job: Arc<Job>,
-    /// The URL or path below which attempts write, with a slash at its end. Each run has its own.
-    pub(super) staging: String,
-    /// For each file of the request, its version if it is stored.
-    pub(super) versions: Vec<Option<InputFile>>,
-    /// The sort keys at which the parts of a sorted output begin.
-    pub(super) cuts: Arc<[Vec<u8>]>,
-}
+use crate::executor::resources::Resources;
+use crate::storage::Storage;
 
 /// One attempt of a task.
 pub(super) struct Task {
     pub(super) shared: Arc<Shared>,
     pub(super) engine: Arc<EngineConfig>,
     pub(super) storage: Storage,
+    pub(super) shuffle: Arc<Shuffle>,
     pub(super) runtime: Arc<RuntimeEnv>,
     pub(super) attempt: String,
     pub(super) tally: Tally,
-    output: Sender<Result<RecordBatch>>,
+    resources: Arc<Resources>,
 }
 
 impl Task {
-    pub(super) fn new(
-        shared: Arc<Shared>,
-        context: &TaskContext,
-        output: Sender<Result<RecordBatch>>,
-    ) -> Result<Self> {
-        let (storage, runtime) = (Storage::of(context)?, context.runtime_env());
-        let (attempt, tally) = (attempt_name(context), Tally::default());
-        let engine =
-            EngineConfig::of(context).ok_or_else(|| Error::failed("no engine runs this"))?;
-        Ok(Self { shared, engine, storage, runtime, attempt, tally, output })
+    pub(super) fn new(shared: Arc<Shared>, context: &TaskContext) -> Result<Self> {
+        let no_engine = || Error::failed("no engine runs this");
+        let config = context.session_config();
+        Ok(Self {
+            shared,
+            engine: EngineConfig::of(context).ok_or_else(no_engine)?,
+            storage: Storage::of(context)?,
+            shuffle: config.get_extension().ok_or_else(no_engine)?,
+            runtime: context.runtime_env(),
+            attempt: attempt_name(context),
+            tally: Tally::default(),
+            resources: config.get_extension().ok_or_else(no_engine)?,
+        })
     }
 
     pub(super) fn job(&self) -> &Job {
         &self.shared.job
     }
 
-    pub(super) async fn send(&self, salt: u64, row: Row) -> Result<()> {
-        let sent = self.output.send(row.encode(salt)).await;
-        Ok(sent.map_err(|_| Error::failed("the task was cancelled"))?)
-    }
-
-    /// Sends the last row, with the counters.
-    pub(super) async fn report(&self, salt: u64, report: Report) -> Result<()> {
-        self.send(salt, Row::Report(Report { counters: self.tally.list(), ..report })).await
+    /// Completes if the job must end because its map outputs need too much of this node's disk.
+    pub(super) async fn disk_limit_exceeded(&self) -> Error {
+        self.resources.exceeded_by(&self.shared.places.job_id).await
     }
 
     /// Prepares for the programs of a map task.

@@ -45,7 +45,7 @@ pub(super) struct Workspace {
 impl Workspace {
     pub(super) async fn create(task: &Task) -> Result<Self> {
         let (root, shared) = (task.engine.directory.clone(), task.shared.clone());
-        let cache = cache_of(&root, &shared.staging);
+        let cache = cache_of(&root, &shared.places.staging);
         let cached = cache.get_or_try_init(|| fill_cache(task)).await?.path().to_owned();
         let created = spawn_blocking(move || {
             let directory = Directory::create(&root)?;

@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll};
 
 use hyper_util::rt::TokioIo;
-use synod_access::{Peers, Service, Stream};
+use synod_access::{Boxed, Peers, Service, Stream};
 use synod_consensus::StoreId;
 use tokio::io::{AsyncRead, AsyncWrite, DuplexStream, ReadBuf};
 use tokio::runtime::Handle;
@@ -128,6 +128,14 @@ impl Dialer {
                 ),
             )),
         }
+    }
+
+    /// Completes once another node cannot be reached; never for this node. A node that is paused or cut off closes no stream.
+    pub(crate) fn lost(&self, store: StoreId) -> Boxed<()> {
+        if store == self.store() {
+            return Box::pin(std::future::pending());
+        }
+        self.inner.peers.lost(store)
     }
 
     /// Whether a node responds that it offers no engine.

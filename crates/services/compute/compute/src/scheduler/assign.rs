@@ -69,5 +69,6 @@ async fn answer(
     }
     let answer = leader_term.scheduler().poll_work(Request::new(params)).await?.into_inner();
     *last = Some((number, answer.clone()));
+    leader_term.cancel_abandoned_tasks(&executor).await;
     Ok(Response::new(answer))
 }

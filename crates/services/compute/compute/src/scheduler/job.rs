@@ -2,40 +2,27 @@
 //!
 //! # Invariants
 //!
-//! A job that lost an executor is restarted, never recovered.
-//!
-//! When an executor is lost, or shuffle data cannot be fetched, Ballista 55.0.0 reruns the lost
-//! tasks, and restarts a running stage whose input is lost. Two defects then make the answer wrong,
-//! without an error:
-//!
-//! - It does not revoke what the tasks of that stage had already published, so rows are counted
-//!   twice (`tests/traps/recovery.rs`).
-//! - It keeps their files, and takes them for those of new tasks with the same numbers
-//!   (`tests/traps/stale.rs`).
-//!
-//! With adaptive planning such a job hangs. Ballista's documentation says that the loss of
-//! executors is not covered.
-//!
-//! Therefore a job fails with `Unavailable` when an executor is lost while it runs. Its answer is
-//! also rejected if any part was rerun because of a loss: the scheduler itself looks for silent
-//! executors too, so the engine may not know of every loss. The caller then restarts the job.
+//! A job continues after the loss of an executor only as far as `recovery.rs` shows that to be right. Otherwise it fails with
+//! `Unavailable`, and the caller restarts it.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use ballista_core::JobId;
 use ballista_core::serde::protobuf::scheduler_grpc_server::SchedulerGrpc;
 use ballista_core::serde::protobuf::{
-    CleanJobDataParams, FailedTask, JobStatus, PartitionLocation, SuccessfulJob,
-    failed_task::FailedReason, job_status::Status as State, task_status::Status as TaskState,
+    CleanJobDataParams, JobStatus, PartitionLocation, SuccessfulJob, job_status::Status as State,
+    task_status::Status as TaskState,
 };
 use ballista_scheduler::scheduler_server::event::SubmitPlan;
+use ballista_scheduler::state::execution_graph::ExecutionGraphBox;
 use ballista_scheduler::state::execution_stage::ExecutionStage;
 use datafusion::prelude::SessionContext;
-use tokio::sync::{OwnedSemaphorePermit, mpsc, watch};
-use tokio::time::MissedTickBehavior;
+use tokio::sync::{OwnedSemaphorePermit, RwLock, mpsc};
+use tokio::time::{MissedTickBehavior, sleep, timeout};
 use tonic::{Request, Status};
 
 use super::leader_term::LeaderTerm;
+use super::recovery;
 use crate::error::Error;
 use crate::limits;
 use crate::wire::Progress;
@@ -44,16 +31,60 @@ use crate::wire::Progress;
 pub(crate) trait ProgressSender: Sync {
     /// Sends progress, and waits for capacity. Returns `false` if the client is gone.
     fn send_progress(&self, progress: Progress) -> impl Future<Output = bool> + Send;
+
+    /// Sends progress unless it equals `last_sent`, which it replaces. Fails with `Cancelled` if the client is gone.
+    fn send_if_changed(
+        &self,
+        progress: Progress,
+        last_sent: &mut Progress,
+    ) -> impl Future<Output = Result<(), Status>> + Send {
+        async move {
+            if progress != *last_sent && !self.send_progress(progress.clone()).await {
+                return Err(Status::cancelled("the client no longer reads the answer"));
+            }
+            *last_sent = progress;
+            Ok(())
+        }
+    }
+}
+
+/// For a job whose progress nobody sees.
+impl ProgressSender for () {
+    async fn send_progress(&self, _: Progress) -> bool {
+        true
+    }
+}
+
+/// One of the [`limits::JOBS_MAX`] places for running jobs. It is free again when all clones are dropped.
+#[derive(Clone)]
+pub(crate) struct JobSlot {
+    leader_term: Arc<LeaderTerm>,
+    _permit: Arc<OwnedSemaphorePermit>,
+}
+
+impl JobSlot {
+    /// # Errors
+    ///
+    /// `ResourceExhausted` if all are taken.
+    pub(crate) fn take(leader_term: Arc<LeaderTerm>) -> Result<Self, Status> {
+        let permit = leader_term.jobs().clone().try_acquire_owned().map_err(|_| {
+            Status::resource_exhausted(format!(
+                "{} jobs are running, which is the limit; try again when one of them has ended",
+                limits::JOBS_MAX
+            ))
+        })?;
+        Ok(Self { leader_term, _permit: Arc::new(permit) })
+    }
 }
 
 /// A submitted job. Dropping it cancels the job, or removes its data if it has ended.
 pub(crate) struct SubmittedJob {
-    leader_term: Arc<LeaderTerm>,
+    slot: JobSlot,
     id: JobId,
     changes: mpsc::Receiver<JobStatus>,
-    losses: watch::Receiver<u64>,
+    /// The scheduler's state of the job, once it was seen running.
+    graph: Option<Arc<RwLock<ExecutionGraphBox>>>,
     done: bool,
-    _permit: OwnedSemaphorePermit,
 }
 
 impl SubmittedJob {
@@ -69,23 +100,26 @@ impl SubmittedJob {
         session: SessionContext,
         plan: SubmitPlan,
     ) -> Result<Self, Status> {
-        let permit = leader_term.jobs().clone().try_acquire_owned().map_err(|_| {
-            Status::resource_exhausted(format!(
-                "{} jobs are running, which is the limit; try again when one of them has ended",
-                limits::JOBS_MAX
-            ))
-        })?;
-        leader_term.wait_for_executors().await;
-        let losses = leader_term.losses();
+        Self::submit_in(JobSlot::take(leader_term)?, name, session, plan).await
+    }
+
+    /// Submits a plan that may share its slot with others.
+    ///
+    /// # Errors
+    ///
+    /// `Unavailable` if the scheduler is stopping.
+    pub(crate) async fn submit_in(
+        slot: JobSlot,
+        name: &str,
+        session: SessionContext,
+        plan: SubmitPlan,
+    ) -> Result<Self, Status> {
+        slot.leader_term.wait_for_executors().await;
         let (status_sender, changes) = mpsc::channel(limits::STATUS_QUEUE);
-        let submitted = leader_term.scheduler().submit_plan(
-            name,
-            Arc::new(session),
-            &plan,
-            Some(status_sender),
-        );
+        let scheduler = slot.leader_term.scheduler();
+        let submitted = scheduler.submit_plan(name, Arc::new(session), &plan, Some(status_sender));
         let id = submitted.await.map_err(|error| Status::unavailable(error.to_string()))?;
-        Ok(Self { leader_term, id, changes, losses, done: false, _permit: permit })
+        Ok(Self { slot, id, changes, graph: None, done: false })
     }
 
     /// Waits until the job has succeeded, and returns where its result is. Sends progress when it
@@ -99,38 +133,30 @@ impl SubmittedJob {
         &mut self,
         sender: &impl ProgressSender,
     ) -> Result<Vec<PartitionLocation>, Status> {
-        let recovers = self.leader_term.sessions().recovers_jobs();
         let mut progress_ticks = tokio::time::interval(limits::PROGRESS_INTERVAL);
         progress_ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut status_ticks = tokio::time::interval(limits::STATUS_INTERVAL);
         status_ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut last = Progress::default();
+        let mut last_sent = Progress::default();
         loop {
             let state = tokio::select! {
                 change = self.changes.recv() => change.and_then(|change| change.status),
-                _ = self.losses.changed(), if !recovers => {
-                    return Err(Status::unavailable("a node was lost while the job ran"));
-                }
-                _ = status_ticks.tick() => self.status().await,
+                _ = status_ticks.tick() => status(&self.slot.leader_term, &self.id).await,
                 _ = progress_ticks.tick() => {
-                    let progress = self.progress().await;
-                    if progress != last && !sender.send_progress(progress.clone()).await {
-                        return Err(Status::cancelled("the client no longer reads the answer"));
-                    }
-                    last = progress;
+                    let progress = self.inspect().await?;
+                    sender.send_if_changed(progress, &mut last_sent).await?;
                     None
                 }
             };
             match state {
                 Some(State::Successful(SuccessfulJob { partition_location, .. })) => {
                     self.done = true;
-                    if !recovers {
-                        self.check_not_rerun().await?;
-                    }
-                    return Ok(partition_location);
+                    return self.verified(partition_location).await;
                 }
                 Some(State::Failed(failed)) => {
                     self.done = true;
+                    // An error of a recovery that went wrong is not the query's.
+                    self.inspect().await?;
                     return Err(failure(failed.error));
                 }
                 _ => {}
@@ -138,52 +164,52 @@ impl SubmittedJob {
         }
     }
 
-    /// Fails if any part of the job was rerun because of a loss.
-    async fn check_not_rerun(&self) -> Result<(), Status> {
-        let state = self.leader_term.cluster().job_state();
-        for _ in 0..limits::GRAPH_ATTEMPTS_MAX {
-            let graph = state.get_execution_graph(&self.id).await;
-            if let Ok(Some(graph)) = graph {
-                return if graph.stages().values().all(lost_nothing) {
-                    Ok(())
-                } else {
-                    Err(Status::unavailable("part of the job was run twice"))
-                };
-            }
-            // The scheduler reports the end shortly before it stores the graph.
-            tokio::time::sleep(limits::GRAPH_RETRY_DELAY).await;
-        }
-        Err(Status::unavailable("the scheduler has no record of how the job was run"))
-    }
-
-    async fn status(&self) -> Option<State> {
-        let tasks = &self.leader_term.scheduler().state.task_manager;
-        tasks.get_job_status(&self.id).await.ok().flatten().and_then(|status| status.status)
-    }
-
-    async fn progress(&self) -> Progress {
+    /// Returns the progress of the job, or fails if it must be restarted.
+    async fn inspect(&mut self) -> Result<Progress, Status> {
         let mut progress = Progress { job: self.id.to_string(), ..Progress::default() };
-        let running = self.leader_term.scheduler().state.task_manager.get_running_job_cache();
-        let Some(job) = running.get(&self.id) else { return progress };
-        let graph = job.execution_graph.read().await;
+        if self.graph.is_none() {
+            self.graph = running_graph(&self.slot.leader_term, &self.id);
+        }
+        let Some(graph) = &self.graph else { return Ok(progress) };
+        let graph = graph.read().await;
+        if !self.slot.leader_term.sessions().recovers_jobs() {
+            recovery::check(graph.stages())?;
+        }
         for stage in graph.stages().values() {
             add_progress(stage, &mut progress);
         }
-        progress
+        Ok(progress)
+    }
+
+    /// Returns the result of a job that has succeeded, or fails if that cannot be trusted.
+    async fn verified(
+        &self,
+        locations: Vec<PartitionLocation>,
+    ) -> Result<Vec<PartitionLocation>, Status> {
+        if self.slot.leader_term.sessions().recovers_jobs() {
+            return Ok(locations);
+        }
+        let state = self.slot.leader_term.cluster().job_state();
+        for _ in 0..limits::GRAPH_ATTEMPTS_MAX {
+            if let Ok(Some(graph)) = state.get_execution_graph(&self.id).await {
+                recovery::check(graph.stages())?;
+                return Ok(recovery::without_lost_tasks(graph.stages(), locations));
+            }
+            // The scheduler reports the end shortly before it stores the graph.
+            sleep(limits::GRAPH_RETRY_DELAY).await;
+        }
+        Err(Status::unavailable("the scheduler has no record of how the job was run"))
     }
 }
 
-/// Returns whether a stage succeeded without a loss. A restarted stage has a higher attempt number.
-/// A stage of which only the lost executor's tasks were rerun keeps its number, but still lists the
-/// lost tasks.
-fn lost_nothing(stage: &ExecutionStage) -> bool {
-    let ExecutionStage::Successful(stage) = stage else { return false };
-    stage.stage_attempt_num == 0 && !stage.task_infos.iter().any(|task| was_lost(&task.task_status))
+async fn status(leader_term: &LeaderTerm, id: &JobId) -> Option<State> {
+    let tasks = &leader_term.scheduler().state.task_manager;
+    tasks.get_job_status(id).await.ok().flatten().and_then(|status| status.status)
 }
 
-fn was_lost(task: &TaskState) -> bool {
-    let TaskState::Failed(FailedTask { failed_reason, .. }) = task else { return false };
-    matches!(failed_reason, Some(FailedReason::ResultLost(_)))
+fn running_graph(leader_term: &LeaderTerm, id: &JobId) -> Option<Arc<RwLock<ExecutionGraphBox>>> {
+    let running = leader_term.scheduler().state.task_manager.get_running_job_cache();
+    running.get(id).map(|job| job.execution_graph.clone())
 }
 
 /// Converts the error of a failed job.
@@ -238,88 +264,47 @@ fn add_progress(stage: &ExecutionStage, progress: &mut Progress) {
 
 impl Drop for SubmittedJob {
     fn drop(&mut self) {
-        let leader_term = self.leader_term.clone();
-        let id = self.id.clone();
-        let done = self.done;
-        let runtime = leader_term.runtime().clone();
-        let leader_term = Arc::downgrade(&leader_term);
-        runtime.spawn(async move {
-            let Some(leader_term) = leader_term.upgrade() else { return };
-            let scheduler = leader_term.scheduler();
-            let ended = if done {
-                let params =
-                    CleanJobDataParams { job_id: id.to_string(), remove_stage_ids: vec![] };
-                scheduler.clean_job_data(Request::new(params)).await.map(drop)
-            } else {
-                let cancelled = scheduler.cancel_job(id.clone()).await;
-                cancelled.map_err(|error| Status::internal(error.to_string()))
-            };
-            if let Err(status) = ended {
-                tracing::warn!(job = %id, %status, "cannot clean up a job");
-            }
-        });
+        let leader_term = &self.slot.leader_term;
+        let cleaning = clean_up(Arc::downgrade(leader_term), self.id.clone(), self.done);
+        leader_term.runtime().spawn(cleaning);
+    }
+}
+
+/// Removes the data of a job that is done, and cancels any other.
+async fn clean_up(leader_term: Weak<LeaderTerm>, id: JobId, done: bool) {
+    if !done {
+        let _never_planned = timeout(limits::DATA_RETENTION, planned(&leader_term, &id)).await;
+    }
+    let Some(leader_term) = leader_term.upgrade() else { return };
+    let scheduler = leader_term.scheduler();
+    let ended = if done {
+        let params = CleanJobDataParams { job_id: id.to_string(), remove_stage_ids: vec![] };
+        scheduler.clean_job_data(Request::new(params)).await.map(drop)
+    } else {
+        let cancelled = scheduler.cancel_job(id.clone()).await;
+        cancelled.map_err(|error| Status::internal(error.to_string()))
+    };
+    if let Err(status) = ended {
+        tracing::warn!(job = %id, %status, "cannot clean up a job");
+    }
+}
+
+/// Waits until a job runs or has ended. The scheduler ignores the cancellation of a job that it still plans, and runs it.
+async fn planned(leader_term: &Weak<LeaderTerm>, id: &JobId) {
+    while let Some(leader_term) = leader_term.upgrade() {
+        let has_ended =
+            matches!(status(&leader_term, id).await, Some(State::Successful(_) | State::Failed(_)));
+        if has_ended || running_graph(&leader_term, id).is_some() {
+            return;
+        }
+        drop(leader_term);
+        sleep(limits::PLANNING_CHECK_INTERVAL).await;
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::collections::HashMap;
-
-    use ballista_core::serde::protobuf::{ResultLost, SuccessfulTask, TaskKilled};
-    use ballista_scheduler::state::execution_stage::{SuccessfulStage, TaskInfo};
-    use datafusion::arrow::datatypes::Schema;
-    use datafusion::physical_plan::empty::EmptyExec;
-    use datafusion::prelude::SessionConfig;
-
     use super::*;
-
-    fn stage(stage_attempt_num: usize, tasks: Vec<TaskState>) -> ExecutionStage {
-        ExecutionStage::Successful(SuccessfulStage {
-            stage_id: 1,
-            stage_attempt_num,
-            partitions: 1,
-            output_links: vec![],
-            inputs: HashMap::new(),
-            plan: Arc::new(EmptyExec::new(Arc::new(Schema::empty()))),
-            task_infos: tasks.into_iter().enumerate().map(task).collect(),
-            stage_metrics: vec![],
-            session_config: Arc::new(SessionConfig::new()),
-            output_column_stats: vec![],
-        })
-    }
-
-    fn task((task_id, task_status): (usize, TaskState)) -> TaskInfo {
-        TaskInfo {
-            task_id,
-            scheduled_time: 0,
-            launch_time: 0,
-            start_exec_time: 0,
-            end_exec_time: 0,
-            finish_time: 0,
-            task_status,
-            global_input_partition_ids: vec![0],
-            vcores_consumed: 1,
-        }
-    }
-
-    fn failed(reason: FailedReason) -> TaskState {
-        TaskState::Failed(FailedTask { failed_reason: Some(reason), ..FailedTask::default() })
-    }
-
-    fn ended() -> TaskState {
-        TaskState::Successful(SuccessfulTask::default())
-    }
-
-    #[test]
-    fn an_answer_is_believed_if_tasks_only_failed_but_not_if_one_was_lost() {
-        let failed_once = failed(FailedReason::TaskKilled(TaskKilled {}));
-        assert!(lost_nothing(&stage(0, vec![ended()])));
-        assert!(lost_nothing(&stage(0, vec![failed_once, ended()])));
-
-        let lost_once = failed(FailedReason::ResultLost(ResultLost {}));
-        assert!(!lost_nothing(&stage(0, vec![lost_once, ended()])));
-        assert!(!lost_nothing(&stage(1, vec![ended()])));
-    }
 
     #[test]
     fn a_job_that_failed_because_another_node_stopped_is_worth_another_try() {

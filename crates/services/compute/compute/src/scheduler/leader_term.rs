@@ -7,8 +7,8 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 
 use ballista_core::error::{BallistaError, Result};
 use ballista_core::serde::protobuf::ExecutorStoppedParams;
@@ -16,6 +16,7 @@ use ballista_core::serde::protobuf::scheduler_grpc_server::SchedulerGrpc;
 use ballista_scheduler::cluster::BallistaCluster;
 use ballista_scheduler::metrics::NoopMetricsCollector;
 use ballista_scheduler::scheduler_server::{JobIdGenerator, SchedulerServer};
+use ballista_scheduler::state::execution_graph::RunningTaskInfo;
 use datafusion_proto::protobuf::{LogicalPlanNode, PhysicalPlanNode};
 use synod_consensus::StoreId;
 use tokio::runtime::{Builder, Handle, Runtime};
@@ -42,6 +43,9 @@ pub(crate) struct LeaderTerm {
     jobs: Arc<Semaphore>,
     /// The number of executors that were lost.
     losses: watch::Sender<u64>,
+    /// The tasks that executors ran when they were declared lost, by executor. The scheduler forgets them, so one that is alive
+    /// after all would never be told to cancel them.
+    abandoned: Mutex<BTreeMap<String, Vec<RunningTaskInfo>>>,
     cluster: BallistaCluster,
 }
 
@@ -83,6 +87,7 @@ impl LeaderTerm {
             last_answers: LastAnswers::default(),
             jobs: Arc::new(Semaphore::new(limits::JOBS_MAX)),
             losses,
+            abandoned: Mutex::default(),
             cluster,
         }))
     }
@@ -147,7 +152,7 @@ impl LeaderTerm {
 
     /// Waits until each known executor has a wake-up stream or was declared lost, which
     /// takes at most [`limits::RECONNECT_TIMEOUT`]. A job that started earlier could be assigned
-    /// to an executor that is gone, and would fail when that is declared lost.
+    /// to an executor that is gone, and might have to restart when that is declared lost.
     pub(crate) async fn wait_for_executors(&self) {
         let mut executors = self.executors.subscribe();
         let there =
@@ -204,8 +209,7 @@ impl LeaderTerm {
 
     async fn declare_lost(&self, executor: String, reason: &str) {
         tracing::warn!(executor, reason, "an executor is lost");
-        // Sent first: running jobs must fail before the scheduler begins to recover them (see
-        // `job.rs`), and jobs that wait in `wait_for_executors` must not see this loss.
+        self.abandon_tasks(&executor).await;
         self.losses.send_modify(|count| *count += 1);
         self.executors.send_modify(|executors| {
             executors.remove(&executor);
@@ -216,6 +220,28 @@ impl LeaderTerm {
             tracing::error!(%status, "cannot report a lost executor to the scheduler");
         }
         self.wake_repeatedly();
+    }
+
+    async fn abandon_tasks(&self, executor: &str) {
+        let mut tasks = Vec::new();
+        for job in self.scheduler.state.task_manager.get_running_job_cache().values() {
+            tasks.extend(job.execution_graph.read().await.running_tasks());
+        }
+        tasks.retain(|task| task.executor_id == executor);
+        if !tasks.is_empty() {
+            let mut abandoned = self.abandoned.lock().expect("no holder panics");
+            abandoned.entry(executor.to_owned()).or_default().extend(tasks);
+        }
+    }
+
+    /// Cancels the tasks that were given to others while an executor counted as lost. It must have polled since.
+    pub(crate) async fn cancel_abandoned_tasks(&self, executor: &str) {
+        let tasks = self.abandoned.lock().expect("no holder panics").remove(executor);
+        let Some(tasks) = tasks else { return };
+        if let Err(error) = self.scheduler.state.executor_manager.cancel_running_tasks(tasks).await
+        {
+            tracing::warn!(executor, %error, "cannot cancel the tasks of an executor that was lost");
+        }
     }
 
     /// Wakes executors several times, because the scheduler does not report when it has made work

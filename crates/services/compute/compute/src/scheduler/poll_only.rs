@@ -16,7 +16,7 @@ use tonic::{Request, Response, Status};
 
 /// The metadata key of a poll's number. It names the version of the plans: a leader refuses polls without its own key, so it
 /// gives tasks only to executors that can decode them.
-pub(crate) const POLL_NUMBER_KEY: &str = "synod-poll-3";
+pub(crate) const POLL_NUMBER_KEY: &str = "synod-poll-5";
 
 /// Handles polls, the only requests of executors to a scheduler.
 pub(crate) trait PollHandler: Send + Sync + 'static {

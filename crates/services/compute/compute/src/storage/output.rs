@@ -14,7 +14,7 @@ use synod_access::{Access, draw};
 use synod_files_rules::staging::{RUN_PREFIX, STAGING_INFIX, run_directory};
 use synod_files_server::limits::{PAGE_RESULTS_MAX, RENAMED_OBJECTS_MAX};
 use synod_files_server::{
-    Action, Attributes, Conditions, Deletion, Files, Item, ListRequest, Name, Object, Path,
+    Action, Attributes, Conditions, Deletion, Files, Item, ListRequest, Listed, Name, Object, Path,
     PutOptions, Refusal,
 };
 
@@ -50,12 +50,13 @@ pub enum Begun {
     Done(String),
 }
 
-/// The output of one run of a job. Dropping it removes what the run has staged.
+/// The output of one run of a job. Dropping it removes what the run has staged, unless it is [kept](Self::keep).
 #[derive(Debug)]
 pub struct Output {
     target: Target,
     /// This run's directory.
     run: Path,
+    is_kept: bool,
 }
 
 /// The output of all runs of a job.
@@ -124,7 +125,41 @@ impl Output {
         url_of(self.run.bucket(), &format!("{}attempts/", self.run.prefix()))
     }
 
-    /// Publishes staged files, given as their URLs and their names in the output. A single file needs no name.
+    /// Leaves this run's files to later runs, until one publishes the output or the job is [discarded](Self::discard).
+    pub fn keep(&mut self) {
+        self.is_kept = true;
+    }
+
+    /// Returns the URL and the size of each file that any run of the job has staged.
+    ///
+    /// # Errors
+    /// The cluster cannot list files now.
+    pub async fn staged_files(&self) -> Result<Vec<(String, u64)>, Error> {
+        let Target { files, node, path, job, .. } = &self.target;
+        let (mut request, mut found) = (first_page(&staging_of(path, job)?), Vec::new());
+        loop {
+            let page = files.list(node, request.clone()).await?;
+            for listed in page.results {
+                listed.name().clone_into(&mut request.after);
+                if let Listed::Key(key, object) = listed {
+                    found.push((url_of(path.bucket(), &key), object.size));
+                }
+            }
+            if !page.is_truncated {
+                return Ok(found);
+            }
+        }
+    }
+
+    /// Reads a small staged file. Returns `None` if it does not exist.
+    ///
+    /// # Errors
+    /// The cluster cannot read files now.
+    pub async fn read_staged(&self, url: &str) -> Result<Option<Vec<u8>>, Error> {
+        self.target.read(self.staged(url)?, u64::MAX).await
+    }
+
+    /// Publishes staged files of any run, given as their URLs and their names in the output. A single file needs no name.
     ///
     /// `summary` has lines of a name, a space and a value, the first of which is `job ID`. Returns the summary that the output
     /// has, which is that of another run if it was faster.
@@ -202,13 +237,17 @@ impl Output {
     }
 
     fn staged(&self, url: &str) -> Result<Name, Error> {
-        assert!(url.starts_with(&self.staging_url()), "only staged files are published");
+        let of_job = Self::job_directory(&self.target.url, &self.target.job)?;
+        assert!(url.starts_with(&of_job), "only staged files are published");
         path_of(url)?.name().map_err(refused)
     }
 }
 
 impl Drop for Output {
     fn drop(&mut self) {
+        if self.is_kept {
+            return;
+        }
         let (target, run) = (self.target.clone(), self.run.clone());
         self.target.files.runtime().spawn(async move { target.report(target.remove(&run).await) });
     }
@@ -246,8 +285,8 @@ impl Target {
             Error::from(error).about("the bucket does not exist, and cannot be created")
         })?;
         let run = format!("{}{RUN_PREFIX}{:016x}", staging.prefix(), u64::from_le_bytes(draw()?));
-        let output =
-            Output { run: Path::new(staging.bucket(), run).map_err(refused)?, target: self };
+        let run = Path::new(staging.bucket(), run).map_err(refused)?;
+        let output = Output { run, target: self, is_kept: false };
         output
             .target
             .files
@@ -268,15 +307,22 @@ impl Target {
 
     async fn read_success(&self) -> Result<Option<String>, Error> {
         let name = Name::new(self.path.bucket(), self.path.prefix() + SUCCESS).map_err(refused)?;
+        let bytes = self.read(name, SUMMARY_BYTES_MAX).await?;
+        Ok(bytes.and_then(|bytes| String::from_utf8(bytes).ok()))
+    }
+
+    /// Reads the beginning of a file. Returns `None` if it does not exist.
+    async fn read(&self, name: Name, bytes_max: u64) -> Result<Option<Vec<u8>>, Error> {
         let open = match self.files.open(&self.node, name).await {
             Err(synod_files_server::Error::Refused(Refusal::NoSuchKey)) => return Ok(None),
             open => open?,
         };
-        let (mut download, mut bytes) = (open.read(0..SUMMARY_BYTES_MAX).await?, Vec::new());
+        let length = open.object().size.min(bytes_max);
+        let (mut download, mut bytes) = (open.read(0..length).await?, Vec::new());
         while let Some(piece) = download.next().await? {
             bytes.extend_from_slice(&piece);
         }
-        Ok(String::from_utf8(bytes).ok())
+        Ok(Some(bytes))
     }
 
     fn owns(&self, summary: &str) -> bool {
@@ -295,13 +341,7 @@ impl Target {
 
     /// Deletes all objects in a directory. Unlike [`Files::remove`], this leaves no marker for its parent.
     async fn remove(&self, directory: &Path) -> Result<(), Error> {
-        let request = ListRequest {
-            bucket: directory.bucket().to_owned(),
-            prefix: directory.prefix(),
-            delimiter: String::new(),
-            after: String::new(),
-            results_max: PAGE_RESULTS_MAX,
-        };
+        let request = first_page(directory);
         loop {
             let page = match self.files.list(&self.node, request.clone()).await {
                 Err(synod_files_server::Error::Refused(Refusal::NoSuchBucket)) => return Ok(()),
@@ -319,6 +359,17 @@ impl Target {
                 .into_iter()
                 .try_for_each(|deleted| deleted.map(drop))?;
         }
+    }
+}
+
+/// Asks for the first objects below a directory.
+fn first_page(directory: &Path) -> ListRequest {
+    ListRequest {
+        bucket: directory.bucket().to_owned(),
+        prefix: directory.prefix(),
+        delimiter: String::new(),
+        after: String::new(),
+        results_max: PAGE_RESULTS_MAX,
     }
 }
 

@@ -16,13 +16,13 @@ use datafusion::arrow::ipc::reader::StreamReader;
 use datafusion::arrow::util::pretty::pretty_format_batches;
 use datafusion::prelude::{SessionConfig, SessionContext};
 use datafusion::sql::parser::DFParser;
-use synod_access::{AccessControl, MemoryBackend};
 use synod_compute::gateway::Gateway;
 use synod_compute::wire::compute_client::ComputeClient;
 use synod_compute::wire::compute_server::ComputeServer;
 use synod_compute::wire::{Progress, SqlRequest, sql_reply};
 use synod_compute::{Engine, EngineConfig, NodeServices};
 use synod_consensus::StoreId;
+use synod_memory_cluster::MemoryCluster;
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 use tonic::Status;
@@ -43,7 +43,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// `count` nodes with two task threads each; the first leads.
+    /// `count` nodes, at most three, with two task threads each; the first leads.
     pub fn start(count: u64) -> Self {
         Self::start_with(count, |config| config)
     }
@@ -54,15 +54,14 @@ impl Cluster {
         let network = Network::new(runtime.handle().clone());
         let directory = tempfile::tempdir().unwrap();
         let mut cluster = Self { network, engines: vec![], nodes: vec![], directory, runtime };
-        let access_control =
-            AccessControl::from(cluster.runtime.block_on(async { MemoryBackend::start() }));
+        let groups = cluster.runtime.block_on(async { MemoryCluster::start(&[]) });
         for number in 1..=count {
             let node = cluster.network.add(StoreId(number));
             let mut config = EngineConfig::new(cluster.path(&format!("node{number}/compute")));
             config.task_threads = 2;
             // The tests are about stages on several nodes, and their files are small.
             config.single_task_bytes_max = 0;
-            let access_control = access_control.clone();
+            let access_control = groups.members()[number as usize - 1].access_control();
             let tables =
                 synod_table_server::Tables::new(&access_control, Arc::new(node.clone()), u64::MAX);
             let services =

@@ -148,10 +148,10 @@ fn a_node_lost_in_the_middle_changes_no_byte_of_the_output() {
     write_text(&files);
     let expected = expected_parts(&files);
     let barrier = files.path("barrier");
-    // Later mappers wait for the barrier, so the node is lost while some are done and some run.
+    // The last mappers wait for the barrier, so the node is lost while some are done and some run.
     let wait = format!("while [ ! -e {} ]; do sleep 0.05; done", barrier.display());
     let map = COUNT_MAP.replace('\'', "\"").replace("\"\\t1\"", "\\\"\\t1\\\"").replace('$', "\\$");
-    let shell = format!("if [ $mapreduce_task_partition -gt 2 ]; then {wait}; fi; exec {map}");
+    let shell = format!("if [ $mapreduce_task_partition -gt 4 ]; then {wait}; fi; exec {map}");
     let request = MapReduceRequest { map: format!("sh -c '{shell}'"), ..count_request(&files) };
     let service = cluster.service(2);
     let (seen, progress) = std::sync::mpsc::channel();

@@ -9,5 +9,6 @@ mod cluster;
 mod failures;
 mod files;
 mod processes;
+mod recovery;
 mod results;
 mod support;
