@@ -2,10 +2,12 @@
 
 import pytest
 
-from tests.compute.tools import add_user, expect_refusal, sql
-from tests.harness.cargo import SECOND_RELEASE, release
-from tests.harness.checks import eventually, expect
-from tests.harness.cluster import Cluster
+from tests.compute.test_jobs import job_leader
+from tests.compute.test_lost_work import MAPS, REDUCES, LoggedJob, check_result, store_words
+from tests.compute.tools import IN_STAGES, add_user, expect_refusal, sql
+from tests.harness.cargo import FOURTH_RELEASE, SECOND_RELEASE, includes_engine, release
+from tests.harness.checks import eventually, expect, wait_for
+from tests.harness.cluster import BUCKET, Cluster
 from tests.harness.run import Run
 
 pytestmark = pytest.mark.engine
@@ -69,3 +71,45 @@ def test_old_cluster(run: Run) -> None:
         eventually(lambda: cluster.run("cluster", "upgrade"))
         eventually(lambda: cluster.run("sql", "CREATE OR REPLACE VIEW one AS SELECT 1"))
         check_released_features(cluster, "after")
+
+
+def check_job_and_query(cluster: Cluster, name: str) -> None:
+    words = eventually(lambda: store_words(cluster))
+    job = LoggedJob(cluster, name)
+    counters = job.finish()["result"]["counters"]
+    check_result(job.lines(), counters, words)
+    query = f"{IN_STAGES} SELECT count(DISTINCT word) FROM read_csv('s3://{BUCKET}/words', header => false) AS t(word)"
+    expect(sql(cluster, query) == [[str(len(set(words)))]], "a query has a wrong count")
+
+
+def test_version_4(run: Run) -> None:
+    """At cluster version 4, a job outlives its leader without records, and the release opens the data again.
+
+    If the release has the engine, jobs also run while the nodes are exchanged one by one.
+    """
+    released = release(FOURTH_RELEASE)
+    with run.nodes() as cluster:
+        for name in cluster.members:
+            # As a plain path, the release gets the flags of a current node.
+            cluster.launch(name, str(released))
+        cluster.await_ready(*cluster.members)
+        cluster.await_files()
+        for name in cluster.members:
+            cluster.stop(name)
+            cluster.start(name)
+            if includes_engine(released) or name == cluster.members[-1]:
+                check_job_and_query(cluster, f"with-{name}")
+
+        words, job = store_words(cluster), LoggedJob(cluster, "interrupted")
+        wait_for("a reducer has begun", lambda: any(start.kind == "reduce" for start in job.starts()))
+        leader = job_leader(cluster)
+        cluster.kill(leader)
+        cluster.start(leader)
+        job.await_tasks_done(MAPS + REDUCES - 1)
+        staged = cluster.gateway(leader).names(BUCKET, "_interrupted")
+        expect(bool(staged) and not any(name.endswith(".record") for name in staged), f"the job has staged {staged}")
+        counters = job.finish()["result"]["counters"]
+        check_result(job.lines(), counters, words)
+
+        exchange(cluster, str(released))
+        check_result(job.lines(), counters, words)
