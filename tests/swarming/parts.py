@@ -34,6 +34,8 @@ class Workload(abc.ABC):
     pause_seconds = 0.1
     # Whether its steps take seconds, because they wait for a background job of the cluster.
     awaits_jobs = False
+    # A run leaves it out unless all its binaries have the engine of SQL and MapReduce.
+    needs_engine = False
 
     def __init__(self, driver: "Driver", chance: random.Random) -> None:
         self.driver = driver

@@ -18,6 +18,7 @@ from tests.harness import cargo
 from tests.harness.checks import need, need_root
 from tests.harness.paths import ROOT, TARGET
 from tests.harness.processes import clean_environment
+from tests.swarming import parts
 from tests.swarming.libraries import request_errors
 from tests.swarming.plan import UPGRADE, Plan
 from tests.swarming.results import PASSED, PLAN_FILE, RECORD_FILE, RESULT_FILE, TOOL_ERROR, Result
@@ -59,6 +60,7 @@ class Search:
             need_root()
             need("mkfs.ext4", "fsfreeze")
         old_release = old_release_for(plan)
+        plan = self.runnable(plan, old_release)
         directory = self.new_directory(plan)
         (directory / PLAN_FILE).write_text(plan.to_json())
         self.say(f"seed {plan.seed}: runs in {directory}")
@@ -83,6 +85,14 @@ class Search:
         with open(self.directory / RECORD_FILE, "a") as record:
             record.write(result.to_json() + "\n")
         return result
+
+    def runnable(self, plan: Plan, old_release: str) -> Plan:
+        """Leaves out the workloads that need the engine, if a binary lacks it."""
+        names = [name for name in plan.workloads if parts.workloads()[name].needs_engine]
+        if not names or all(cargo.includes_engine(binary) for binary in (self.synod, old_release) if binary):
+            return plan
+        self.say(f"seed {plan.seed}: leaves out {', '.join(names)}, because a binary has no compute engine")
+        return plan.without(names)
 
     def run_process(self, directory: pathlib.Path, old_release: str) -> None:
         variables = {**clean_environment(directory), "PYTHONPATH": str(ROOT), "CARGO_TARGET_DIR": str(TARGET),
