@@ -1,5 +1,6 @@
 """Queries that need more than the nodes give them, and members without the engine."""
 
+import gzip
 import hashlib
 
 import pytest
@@ -99,6 +100,7 @@ def states_of_queries() -> dict[str, str]:
         f"SELECT repeat('x', 70000000) || hash FROM {numbers} WHERE n = 1": "54000",
         f'SELECT * FROM "s3://{BUCKET}/{"{a,b}" * 11}.csv"': "54000",
         f'SELECT * FROM "s3://{BUCKET}/wide.csv"': "54011",
+        f'SELECT * FROM "s3://{BUCKET}/long.csv.gz"': "54000",
         "SELECT 1" + " + 1" * 5000: "54001",
         nested("SELECT * FROM ({}) t", 60): "54001",
         "SELECT * FROM level33": "54001",
@@ -124,6 +126,7 @@ def test_states(run: Run) -> None:
     with run.cluster(*limits, size=1, ports=("s3", "postgres")) as cluster:
         store_numbers(cluster)
         store(cluster, f"s3://{BUCKET}/wide.csv", b",".join([b"1"] * 20_000))
+        store(cluster, f"s3://{BUCKET}/long.csv.gz", gzip.compress(b"text\n" + b"x" * 65 * MIB))
         # The views are stored from the top, because one that is too deep cannot be created.
         for level in range(34):
             sql(cluster, f"CREATE VIEW level{level} AS SELECT 1 AS n")

@@ -55,6 +55,7 @@ def parameters(url: str) -> None:
             assert found == (value,), (placeholder, value, found)
     texts = ["a,b", 'c"', "NULL"]
     assert connection.execute("SELECT %t::text[], %b", [texts, texts]).fetchone() == (texts, texts)
+    assert connection.execute("SELECT value FROM generate_series(1, cardinality(ARRAY[7]))").fetchall() == [(1,)]
     series = "SELECT value FROM generate_series(1, 20000)"
     for number in range(3):
         found = connection.execute(f"{series} WHERE value = ANY(%s) AND value > %s ORDER BY 1 LIMIT %s",

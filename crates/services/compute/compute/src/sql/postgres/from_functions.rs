@@ -26,7 +26,8 @@ pub(super) fn replace(
 ) {
     let TableFactor::Table { name, alias, args: Some(arguments), .. } = factor else { return };
     let function = parts_of(name).join(".");
-    let template = if series::FUNCTIONS.contains(&&*function) {
+    let is_series = series::FUNCTIONS.contains(&&*function);
+    let template = if is_series {
         if !measures_an_array(&arguments.args) {
             return;
         }
@@ -41,7 +42,8 @@ pub(super) fn replace(
     let own = Ident::new(function);
     let unnamed = TableAlias { explicit: true, name: own, columns: Vec::new(), at: None };
     let mut alias = alias.take().unwrap_or(unnamed);
-    if alias.columns.is_empty() {
+    // The caller has named the column of a series with an alias. Without one it is `value`, as in other series.
+    if alias.columns.is_empty() && !is_series {
         alias.columns.push(TableAliasColumnDef { name: alias.name.clone(), data_type: None });
     }
     let subquery = query_with(template, vec![value]).into();
