@@ -90,6 +90,7 @@ def states_of_queries() -> dict[str, str]:
     """Queries beyond a limit, with their SQLSTATE."""
     numbers, pairs = NUMBERS.replace("'", '"'), PAIRS.replace("'", '"')
     cube = f"CUBE ({', '.join(f'n + {number}' for number in range(7))})"
+    steps = "".join(f", t{at + 1} AS (SELECT n + 1 AS n FROM t{at} ORDER BY 1 LIMIT 5)" for at in range(40))
     return {
         f"SELECT array_length(array_agg(text)) FROM ({pairs}) p": "53200",
         "SELECT array_length(array_agg(repeat(a.typname || b.typname, 500))) FROM pg_type a, pg_type b": "53200",
@@ -103,6 +104,7 @@ def states_of_queries() -> dict[str, str]:
         f'SELECT * FROM "s3://{BUCKET}/long.csv.gz"': "54000",
         "SELECT 1" + " + 1" * 5000: "54001",
         nested("SELECT * FROM ({}) t", 60): "54001",
+        f"WITH t0 AS (SELECT n FROM {numbers}){steps} SELECT * FROM t40": "54001",
         "SELECT * FROM level33": "54001",
         f"SELECT count(*) FROM {numbers} GROUP BY {cube}, {cube}": "54001",
         f"SELECT hash ~ '(((a{{100}}){{100}}){{100}}){{100}}' FROM {numbers}": "54001",

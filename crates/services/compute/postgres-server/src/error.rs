@@ -38,7 +38,7 @@ const LIMITS: [(&str, &str); 21] = [
     ("views are nested more than", "54001"),
     ("WITH RECURSIVE takes more than", "54001"),
     ("RecursionLimitExceeded", "54001"),
-    ("recursion limit reached", "54001"),
+    ("plan is nested too deeply", "54001"),
     ("exceeds the maximum limit", "54001"),
     ("CompiledTooBig", "54001"),
     // Other limits of the program: the sizes of statements, values and messages, and the number of files.

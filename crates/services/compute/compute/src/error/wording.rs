@@ -46,6 +46,8 @@ pub(super) fn reworded(text: &str) -> String {
         "LIMIT and OFFSET are not supported with anything but constants".to_owned()
     } else if text.contains("only support Literal types for field") {
         "lag(), lead(), nth_value() and ntile() are not supported with anything but constants behind their first argument".to_owned()
+    } else if text.contains("RecursionLimitReached") || text.contains("recursion limit reached") {
+        "the query's plan is nested too deeply to be sent to the nodes: store a part of it with COPY, and query that".to_owned()
     } else if let Some(at) = text.find("No function matches") {
         text[at..].to_owned()
     } else if let Some((_, quoted)) = text.split_once("SQL error: ParserError(\"") {
