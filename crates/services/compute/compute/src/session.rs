@@ -14,7 +14,6 @@ use ballista_core::extension::{
     EndpointOverrideFn, SessionConfigExt, ballista_aggregate_functions, ballista_scalar_functions,
     ballista_window_functions,
 };
-use ballista_core::optimizer::ballista_default_optimizer_rules;
 use ballista_core::registry::BallistaFunctionRegistry;
 use ballista_core::serde::{BallistaCodec, BallistaLogicalExtensionCodec};
 use ballista_scheduler::config::SchedulerConfig;
@@ -27,7 +26,7 @@ use datafusion::execution::{SessionState, SessionStateBuilder};
 use datafusion::prelude::{SessionConfig, SessionContext};
 use datafusion_proto::physical_plan::PhysicalExtensionCodec;
 
-pub(crate) use self::corrections::{common_type, with_final_types};
+pub(crate) use self::corrections::{WithoutUniqueKeys, common_type, with_final_types};
 use self::memory_pool::SharedPool;
 use crate::config::EngineConfig;
 use crate::limits;
@@ -177,6 +176,12 @@ fn configure(overrides: EndpointOverrideFn) -> SessionConfig {
         .set_str("datafusion.execution.parquet.coerce_int96", "us")
         // The logical and the physical plan disagree on whether `x IS TRUE` can be NULL.
         .set_bool("datafusion.execution.skip_physical_aggregate_schema_check", true)
+        // The order of a subquery can matter: see `corrections/order.rs`.
+        .set_bool("datafusion.sql_parser.enable_subquery_sort_elimination", false)
+        // It cuts groups off below windows, and below select lists that reuse a key's name.
+        .set_bool("datafusion.optimizer.enable_topk_aggregation", false)
+        // It confuses columns of the same name when it moves the fields of structs down.
+        .set_bool("datafusion.optimizer.enable_leaf_expression_pushdown", false)
         .set_str(BALLISTA_CLIENT_GRPC_MAX_MESSAGE_SIZE, &bytes)
 }
 
@@ -186,7 +191,6 @@ fn state(config: SessionConfig, runtime: &Arc<RuntimeEnv>) -> Result<SessionStat
         .with_default_features()
         .with_config(config)
         .with_runtime_env(runtime.clone())
-        .with_optimizer_rules(ballista_default_optimizer_rules())
         .with_scalar_functions(ballista_scalar_functions())
         .with_aggregate_functions(ballista_aggregate_functions())
         .with_window_functions(ballista_window_functions());

@@ -7,9 +7,16 @@ mod aggregates;
 mod broadcast_join;
 mod common_type;
 mod constant_keys;
+mod constant_rows;
+mod distinct_on;
 mod in_subquery;
+mod join_keys;
+mod known_properties;
 mod nested_loop;
 mod nulls;
+mod optimizer;
+mod order;
+mod plans;
 mod pushdown;
 mod range_frame;
 mod rewriter;
@@ -18,33 +25,43 @@ mod similar_to;
 mod sort_keys;
 mod subqueries;
 mod times;
+mod unique_keys;
+mod untyped;
 mod values;
+mod whole_rows;
 mod window;
 
 use std::sync::Arc;
 
 use datafusion::common::config::ConfigOptions;
-use datafusion::common::tree_node::{Transformed, TransformedResult};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::error::Result;
 use datafusion::execution::{FunctionRegistry, SessionState, SessionStateBuilder};
-use datafusion::logical_expr::LogicalPlan;
+use datafusion::logical_expr::{Distinct, LogicalPlan};
 use datafusion::optimizer::AnalyzerRule;
 use datafusion::optimizer::analyzer::resolve_grouping_function::ResolveGroupingFunction;
 use datafusion::optimizer::analyzer::type_coercion::TypeCoercion;
 
 pub(crate) use self::common_type::common_type;
+use self::plans::Names;
 use self::rewriter::Rewriter;
+pub(crate) use self::unique_keys::WithoutUniqueKeys;
 use crate::time::Zone;
 
 /// Builds a session with the corrections.
 pub(super) fn build(mut builder: SessionStateBuilder) -> Result<SessionState> {
-    pushdown::confine(builder.physical_optimizers().get_or_insert_default());
+    let physical = builder.physical_optimizers().get_or_insert_default();
+    pushdown::confine(physical);
+    physical.rules.insert(0, Arc::new(known_properties::ForgetProperties));
+    builder.expr_planners().get_or_insert_default().insert(0, Arc::new(whole_rows::Planner));
     let mut state = builder
+        .with_optimizer_rules(optimizer::rules())
         .with_type_planner(Arc::new(times::Planner))
         .with_query_planner(Arc::new(broadcast_join::PlannerForStages))
         .with_analyzer_rules(vec![Arc::new(Corrections)])
         .with_physical_optimizer_rule(Arc::new(nested_loop::OneProbeTask))
         .with_physical_optimizer_rule(Arc::new(constant_keys::SortByConstantKeys))
+        .with_physical_optimizer_rule(Arc::new(constant_rows::ConstantRowsInMemory))
         .build();
     state.register_expr_planner(Arc::new(times::Planner))?;
     state.register_udf(Arc::new(times::AtZone::new().into()))?;
@@ -70,6 +87,26 @@ pub(crate) fn with_final_types(plan: LogicalPlan, options: &ConfigOptions) -> Re
     TypeCoercion::new().analyze(plan?.data, options)
 }
 
+/// Applies the corrections that replace operators. What they add gets its types and its corrections like the rest of the plan.
+fn restructured(plan: LogicalPlan, options: &ConfigOptions) -> Result<LogicalPlan> {
+    if let LogicalPlan::Analyze(_) = plan {
+        return plan
+            .map_children(|query| restructured(query, options).map(Transformed::yes))
+            .data();
+    }
+    let mut names = Names::default();
+    let corrected = plan.transform_up_with_subqueries(|node| {
+        let node = match node {
+            LogicalPlan::Distinct(Distinct::On(distinct)) => {
+                distinct_on::correct(distinct, &mut names)?
+            }
+            other => whole_rows::correct(other, &mut names)?,
+        };
+        order::inherit(node, &mut names).map(Transformed::yes)
+    })?;
+    order::sorted_at_top(corrected.data, &mut names)
+}
+
 #[derive(Debug)]
 struct Corrections;
 
@@ -78,9 +115,9 @@ impl AnalyzerRule for Corrections {
         let zone = Zone::of_session(options)?;
         let correct = |node| {
             let rewriter = Rewriter::of(&node, &zone);
-            match rewriter.rewrite(node, |it, expression| {
-                it.correct_value(it.correct_subquery(it.keep_nulls(expression)?)?)
-            })? {
+            match rewriter
+                .rewrite(node, |it, expression| it.correct_value(it.correct_subquery(it.keep_nulls(expression)?)?))?
+            {
                 node @ LogicalPlan::Filter(_) => in_subquery::correct(node).data(),
                 node @ LogicalPlan::Window(_) => {
                     rewriter.correct_aggregates(window::correct(node)?.data)
@@ -95,7 +132,7 @@ impl AnalyzerRule for Corrections {
                 node => node.recompute_schema(),
             }
         };
-        with_final_types(plan, options)?
+        with_final_types(restructured(plan, options)?, options)?
             .transform_up_with_subqueries(|node| correct(node).map(Transformed::yes))?
             .data
             .transform_up_with_subqueries(|node| {

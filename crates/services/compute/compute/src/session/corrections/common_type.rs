@@ -17,6 +17,7 @@ use datafusion::logical_expr::{
 };
 
 use super::rewriter::Rewriter;
+use super::untyped::type_union_literals;
 use crate::error::Error;
 use crate::session::functions::Function;
 use crate::time::{is_instant, is_point, is_span, unit_of};
@@ -202,6 +203,7 @@ impl Rewriter<'_> {
                 }
             }
             LogicalPlan::Union(union) => {
+                type_union_literals(&mut union.inputs)?;
                 let wider = |pair: (DataType, DataType)| {
                     common_type(&[pair.0.clone(), pair.1.clone()])
                         .or_else(|| type_union_coercion(&pair.0, &pair.1))
@@ -261,7 +263,9 @@ impl Rewriter<'_> {
     }
 
     pub(super) fn combine(&self, mut operands: Vec<&mut Expr>) -> Result<()> {
-        if operands.iter().any(|it| self.type_of(it).is_decimal()) {
+        if !operands.iter().any(|it| self.type_of(it).is_decimal()) {
+            self.type_literals(&mut operands);
+        } else {
             for operand in &mut operands {
                 if let Some(exact) = as_decimal(operand) {
                     **operand = exact;
@@ -287,7 +291,7 @@ impl Rewriter<'_> {
 }
 
 /// A literal such as `19.99` or `'19.99'` with exactly its digits.
-fn as_decimal(literal: &Expr) -> Option<Expr> {
+pub(super) fn as_decimal(literal: &Expr) -> Option<Expr> {
     let text = match literal.as_literal()? {
         ScalarValue::Float64(value) => (*value)?.to_string(),
         other => other.try_as_str()??.to_owned(),

@@ -1,7 +1,8 @@
-//! Confines two of DataFusion's physical rules to the parts of a plan in which they are right.
+//! Confines three of DataFusion's physical rules to the parts of a plan in which they are right.
 //!
 //! It moves a filter down by the names of its columns, so above a join it can take `b.id` for `a.id`. The logical plan has already
 //! moved conditions through the joins. And it moves a projection below a filter, so that `a / b` fails despite `WHERE b <> 0`.
+//! The rule that ends a `DISTINCT` at its `LIMIT` fails if a window has sorted the rows.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -16,6 +17,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::projection::{ProjectionExec, remove_unnecessary_projections};
 use datafusion::physical_plan::union::UnionExec;
+use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec};
 
 type Plan = Arc<dyn ExecutionPlan>;
 
@@ -33,6 +35,12 @@ pub(super) fn confine(optimizer: &mut PhysicalOptimizer) {
                 rule,
                 avoids: computes_above_filter,
                 above: remove_unnecessary_projections,
+            });
+        } else if rule.name() == "LimitedDistinctAggregation" {
+            *slot = Arc::new(Confined {
+                rule,
+                avoids: is_window,
+                above: |operator| Ok(Transformed::no(operator)),
             });
         }
     }
@@ -71,6 +79,10 @@ impl PhysicalOptimizerRule for Confined {
     fn schema_check(&self) -> bool {
         true
     }
+}
+
+pub(super) fn is_window(node: &Plan) -> bool {
+    node.is::<WindowAggExec>() || node.is::<BoundedWindowAggExec>()
 }
 
 fn is_ambiguous(node: &Plan) -> bool {

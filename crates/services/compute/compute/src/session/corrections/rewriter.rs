@@ -2,13 +2,12 @@
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::DFSchema;
-use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::error::Result;
-use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::type_coercion::binary::BinaryTypeCoercer;
 use datafusion::logical_expr::utils::merge_schema;
 use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan};
 
+use super::plans::change_expressions;
 use crate::session::functions::Function;
 use crate::time::Zone;
 
@@ -33,26 +32,7 @@ impl<'a> Rewriter<'a> {
         node: LogicalPlan,
         change: fn(&Self, Expr) -> Result<Expr>,
     ) -> Result<LogicalPlan> {
-        let names = NamePreserver::new(&node);
-        let changed =
-            |expression: Expr| expression.transform_up(|it| change(self, it).map(Transformed::yes));
-        let named = |expression: Expr| {
-            let name = names.save(&expression);
-            Ok(changed(expression)?.update_data(|it| name.restore(it)))
-        };
-        let has_names = matches!(
-            node,
-            LogicalPlan::Projection(_)
-                | LogicalPlan::Aggregate(_)
-                | LogicalPlan::Window(_)
-                | LogicalPlan::Distinct(_)
-        );
-        let rewritten = node.map_expressions(|expression| match expression {
-            Expr::GroupingSet(_) => expression.map_children(named),
-            _ if has_names => named(expression),
-            _ => changed(expression),
-        });
-        Ok(rewritten?.data)
+        change_expressions(node, |expression| change(self, expression))
     }
 
     /// The type of an expression's values. It is `Null` for an invalid one, which DataFusion reports later.

@@ -11,17 +11,35 @@ use datafusion::error::Result;
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::{Expr, LogicalPlan, Projection, WindowFunctionDefinition, ident};
 
+use super::plans;
 use super::rewriter::Rewriter;
 
 impl Rewriter<'_> {
     pub(super) fn compute_sort_keys(&self, node: LogicalPlan) -> Result<LogicalPlan> {
         let is_aggregate = |it: &Expr| matches!(it.clone().unalias_nested().data, Expr::WindowFunction(call) if matches!(call.fun, WindowFunctionDefinition::AggregateUDF(_)));
-        let node = if matches!(&node, LogicalPlan::Window(it) if it.window_expr.iter().any(is_aggregate))
-        {
-            self.rewrite(node, Self::hide_order)?
-        } else {
-            node
-        };
+        match &node {
+            LogicalPlan::Window(window) if window.window_expr.iter().any(is_aggregate) => {
+                let results = window.window_expr.len();
+                let node = self.rewrite(node, Self::hide_order)?;
+                self.hide_results(Self::with_keys_as_columns(node)?, results)
+            }
+            _ => Self::with_keys_as_columns(node),
+        }
+    }
+
+    /// Hides the last `results` columns. DataFusion takes a running `max` or `sum` for sorted, even if it begins with NULLs.
+    fn hide_results(&self, window: LogicalPlan, results: usize) -> Result<LogicalPlan> {
+        let rewriter = Rewriter::above(&window, self.zone);
+        let mut columns = plans::columns_of(window.schema());
+        let first_result = columns.len() - results;
+        for column in &mut columns[first_result..] {
+            let (table, name) = column.qualified_name();
+            *column = rewriter.hidden(take(column))?.alias_qualified(table, name);
+        }
+        plans::project(window, columns)
+    }
+
+    fn with_keys_as_columns(node: LogicalPlan) -> Result<LogicalPlan> {
         let name = |position: usize| format!("__sort_key_{position}");
         let mut keys = Vec::new();
         let node = change_keys(node, |key| {

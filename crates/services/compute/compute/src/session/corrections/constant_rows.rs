@@ -1,0 +1,51 @@
+//! In a union, Ballista replaces the source of `SELECT 1` or of no rows for the tasks that do not read it. The replacement has
+//! metrics and the original has none, so the scheduler rejects the report of a task, and the job never ends.
+//!
+//! This makes the replacement for all tasks.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::{RecordBatch, RecordBatchOptions};
+use datafusion::common::config::ConfigOptions;
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::datasource::memory::MemorySourceConfig;
+use datafusion::error::Result;
+use datafusion::physical_optimizer::PhysicalOptimizerRule;
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::empty::EmptyExec;
+use datafusion::physical_plan::placeholder_row::PlaceholderRowExec;
+use datafusion::physical_plan::union::UnionExec;
+
+type Plan = Arc<dyn ExecutionPlan>;
+
+#[derive(Debug)]
+pub(super) struct ConstantRowsInMemory;
+
+impl PhysicalOptimizerRule for ConstantRowsInMemory {
+    fn optimize(&self, plan: Plan, _: &ConfigOptions) -> Result<Plan> {
+        if !plan.exists(|node| Ok(node.is::<UnionExec>()))? {
+            return Ok(plan);
+        }
+        plan.transform_up(in_memory).data()
+    }
+
+    fn name(&self) -> &'static str {
+        "constant_rows_in_memory"
+    }
+
+    fn schema_check(&self) -> bool {
+        true
+    }
+}
+
+fn in_memory(node: Plan) -> Result<Transformed<Plan>> {
+    let batches = if node.is::<EmptyExec>() {
+        Vec::new()
+    } else if node.is::<PlaceholderRowExec>() && node.schema().fields().is_empty() {
+        let one_row = RecordBatchOptions::new().with_row_count(Some(1));
+        vec![RecordBatch::try_new_with_options(node.schema(), Vec::new(), &one_row)?]
+    } else {
+        return Ok(Transformed::no(node));
+    };
+    Ok(Transformed::yes(MemorySourceConfig::try_new_exec(&[batches], node.schema(), None)?))
+}
