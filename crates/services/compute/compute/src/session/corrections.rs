@@ -8,6 +8,7 @@ mod broadcast_join;
 mod common_type;
 mod constant_keys;
 mod constant_rows;
+mod decorrelation;
 mod distinct_on;
 mod in_subquery;
 mod join_keys;
@@ -23,7 +24,6 @@ mod rewriter;
 mod set_operation;
 mod similar_to;
 mod sort_keys;
-mod subqueries;
 mod times;
 mod unique_keys;
 mod untyped;
@@ -104,7 +104,8 @@ fn restructured(plan: LogicalPlan, options: &ConfigOptions) -> Result<LogicalPla
         };
         order::inherit(node, &mut names).map(Transformed::yes)
     })?;
-    order::sorted_at_top(corrected.data, &mut names)
+    let sorted = order::sorted_at_top(corrected.data, &mut names)?;
+    decorrelation::decorrelate(sorted, &mut names, options)
 }
 
 #[derive(Debug)]
@@ -116,7 +117,7 @@ impl AnalyzerRule for Corrections {
         let correct = |node| {
             let rewriter = Rewriter::of(&node, &zone);
             match rewriter
-                .rewrite(node, |it, expression| it.correct_value(it.correct_subquery(it.keep_nulls(expression)?)?))?
+                .rewrite(node, |it, expression| it.correct_value(it.keep_nulls(expression)?))?
             {
                 node @ LogicalPlan::Filter(_) => in_subquery::correct(node).data(),
                 node @ LogicalPlan::Window(_) => {
@@ -127,8 +128,6 @@ impl AnalyzerRule for Corrections {
                 LogicalPlan::Join(join) if set_operation::keeps_duplicates(&join) => {
                     set_operation::correct(join, &zone)
                 }
-                LogicalPlan::Subquery(it) => subqueries::check_correlated(&it.subquery, true)
-                    .map(|()| LogicalPlan::Subquery(it)),
                 node => node.recompute_schema(),
             }
         };
