@@ -18,6 +18,7 @@ mod key_scan;
 mod keys;
 mod limits;
 pub(crate) mod operator;
+mod planning;
 pub mod postgres;
 mod query;
 mod script;

@@ -48,6 +48,12 @@ pub(super) fn reworded(text: &str) -> String {
         "lag(), lead(), nth_value() and ntile() are not supported with anything but constants behind their first argument".to_owned()
     } else if text.contains("RecursionLimitReached") || text.contains("recursion limit reached") {
         "the query's plan is nested too deeply to be sent to the nodes: store a part of it with COPY, and query that".to_owned()
+    } else if text.contains("No field named ") && text.contains("\"outer_ref(") {
+        "a column of an outer query in the select list of a subquery in FROM is not supported without AS: give it a name, and name the table of each column of a NATURAL join".to_owned()
+    } else if let Some(table) = word_after("No field named ").filter(|name| is_table(text, name)) {
+        format!(
+            "{table} as a value, which stands for a whole row, is not supported: name its columns, or write count({table}.*)"
+        )
     } else if let Some(at) = text.find("No function matches") {
         text[at..].to_owned()
     } else if let Some((_, quoted)) = text.split_once("SQL error: ParserError(\"") {
@@ -55,4 +61,12 @@ pub(super) fn reworded(text: &str) -> String {
     } else {
         text.to_owned()
     }
+}
+
+/// Whether the name of a missing column is that of a table, whose columns DataFusion lists as valid.
+fn is_table(error: &str, name: &str) -> bool {
+    let is_unqualified = error.contains(&format!("No field named {name}. "))
+        || error.contains(&format!("No field named {name}.\n"));
+    let valid = error.split_once("Valid fields are").map_or("", |(_, valid)| valid);
+    is_unqualified && valid.contains(&format!(" {name}."))
 }

@@ -21,6 +21,7 @@ use synod_files_server::{Definition, Files};
 use super::definition::{Create, noun};
 use super::frames;
 use super::limits::VIEW_DEPTH_MAX;
+use super::planning;
 use super::postgres::recursion::may_recurse;
 use super::script::parse;
 use super::settings::is_harmless;
@@ -170,8 +171,8 @@ impl Session {
                 }
             }
         }
-        let plan = self.context.state().statement_to_plan(statement).await;
-        Ok((plan.map_err(Error::of_planning)?, used))
+        let plan = planning::plan(&self.context.state(), statement).await?;
+        Ok((plan, used))
     }
 
     /// Puts the definition with this name into the context, if there is one. Returns it, and those that it uses.

@@ -1,7 +1,12 @@
 //! Rewrites the syntax that DataFusion would plan with another meaning, and builds syntax trees.
 
+mod case_results;
+mod clauses;
 mod conditions;
+mod merged_columns;
+mod sort_keys;
 mod using;
+mod windows;
 
 use std::ops::ControlFlow;
 
@@ -9,9 +14,15 @@ use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{
     BinaryOperator, CastKind, CharacterLength, DataType, ExactNumberInfo, Expr, Function,
     FunctionArg, FunctionArgumentList, FunctionArguments, Ident, Interval, LimitClause, ObjectName,
-    Query, Select, Set, Statement as Standard, Value, ValueWithSpan, VisitMut, VisitorMut,
+    Query, Select, Set, SetExpr, Statement as Standard, TableFactor, Value, ValueWithSpan,
+    VisitMut, VisitorMut, visit_expressions,
 };
+use datafusion::sql::sqlparser::dialect::GenericDialect;
+use datafusion::sql::sqlparser::parser::Parser;
 
+pub(super) use self::case_results::put_typed_results_first;
+pub(super) use self::merged_columns::UnqualifiedNames;
+pub(super) use self::sort_keys::with_selected_sort_keys;
 use crate::error::Error;
 
 /// The statement, or the one that it explains, unless it is one of DataFusion's own.
@@ -34,23 +45,41 @@ pub(super) fn correct(statement: &mut Statement) -> Result<(), Error> {
             values: vec![take(value)],
         });
     }
-    statement.visit(&mut Corrector).break_value().map_or(Ok(()), Err)
+    statement.visit(&mut Corrector { depth: 0 }).break_value().map_or(Ok(()), Err)
 }
 
-struct Corrector;
+struct Corrector {
+    /// The number of queries around what is visited.
+    depth: usize,
+}
 
 impl VisitorMut for Corrector {
     type Break = Error;
 
     fn post_visit_select(&mut self, select: &mut Select) -> ControlFlow<Error> {
-        using::correct(select).map_or_else(ControlFlow::Break, ControlFlow::Continue)
+        correct_select(select, self.depth > 1)
+            .map_or_else(ControlFlow::Break, ControlFlow::Continue)
+    }
+
+    fn post_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<Error> {
+        clauses::add_ordinality(factor);
+        ControlFlow::Continue(())
     }
 
     fn pre_visit_expr(&mut self, expression: &mut Expr) -> ControlFlow<Error> {
         conditions::expand_rows(expression).map_or_else(ControlFlow::Break, ControlFlow::Continue)
     }
 
+    fn pre_visit_query(&mut self, _: &mut Query) -> ControlFlow<Error> {
+        self.depth += 1;
+        ControlFlow::Continue(())
+    }
+
     fn post_visit_query(&mut self, query: &mut Query) -> ControlFlow<Error> {
+        self.depth -= 1;
+        if let Err(error) = windows::spell_out_in_order(query) {
+            return ControlFlow::Break(error);
+        }
         let offset = match &query.limit_clause {
             None => None,
             Some(LimitClause::LimitOffset { limit: None, offset, .. }) => offset.clone(),
@@ -72,6 +101,10 @@ impl VisitorMut for Corrector {
         match expression {
             Expr::AtTimeZone { timestamp, time_zone } => {
                 *expression = call("timezone", [take(time_zone), take(timestamp)])
+            }
+            // DataFusion plans the elements of a literal without the columns of outer queries.
+            Expr::Array(array) if has_names(&array.elem) => {
+                *expression = call("make_array", std::mem::take(&mut array.elem))
             }
             Expr::BinaryOp { left, op: BinaryOperator::PGExp, right } => {
                 *expression = call("power", [take(left), take(right)])
@@ -109,6 +142,36 @@ impl VisitorMut for Corrector {
         }
         ControlFlow::Continue(())
     }
+}
+
+fn correct_select(select: &mut Select, is_subquery: bool) -> Result<(), Error> {
+    windows::spell_out(&select.named_window.clone(), select)?;
+    clauses::correct_grouping(select)?;
+    using::correct(select)?;
+    if is_subquery {
+        using::qualify_keys(select);
+    }
+    Ok(())
+}
+
+fn has_names(expressions: &Vec<Expr>) -> bool {
+    let searched = visit_expressions(expressions, |part| match part {
+        Expr::Identifier(_) | Expr::CompoundIdentifier(_) => ControlFlow::Break(()),
+        _ => ControlFlow::Continue(()),
+    });
+    searched.is_break()
+}
+
+/// Parses a `SELECT` from one table, and puts `rows` in that table's place.
+fn select_from(text: &'static str, rows: TableFactor) -> Box<Query> {
+    let parsed =
+        Parser::new(&GenericDialect).try_with_sql(text).and_then(|mut parser| parser.parse_query());
+    let mut query = parsed.expect("the text is a valid query");
+    let SetExpr::Select(select) = query.body.as_mut() else {
+        unreachable!("the text is one SELECT")
+    };
+    select.from[0].relation = rows;
+    query
 }
 
 /// Spells out a part of an interval such as `-1:30:00`, which Arrow cannot read.
@@ -161,7 +224,7 @@ pub(super) fn take(expression: &mut Expr) -> Expr {
     std::mem::replace(expression, Expr::value(Value::Null))
 }
 
-pub(super) fn call<const N: usize>(name: &str, arguments: [Expr; N]) -> Expr {
+pub(super) fn call(name: &str, arguments: impl IntoIterator<Item = Expr>) -> Expr {
     let args = arguments.into_iter().map(|it| FunctionArg::Unnamed(it.into())).collect();
     Expr::Function(Function {
         name: Ident::new(name).into(),

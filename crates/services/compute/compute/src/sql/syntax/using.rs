@@ -61,6 +61,25 @@ fn repeats_keys(from: &mut TableWithJoins) -> bool {
     matches!(&all[..], [first @ Some(JoinConstraint::Using(_)), _, ..] if all.iter().all(|it| it == first))
 }
 
+pub(super) fn merges_columns(select: &mut Select) -> bool {
+    select.from.iter_mut().any(|from| most_kept(from).is_some())
+}
+
+/// Names the table of each key that the first two tables of a `FROM` merge: see `merged_columns.rs`.
+pub(super) fn qualify_keys(select: &mut Select) {
+    let mut keys = Keys::default();
+    for (position, from) in select.from.iter_mut().enumerate() {
+        let first_join = from.joins.first_mut().and_then(|join| merging(&mut join.join_operator));
+        if let Some((Keeps::Neither | Keeps::Left, JoinConstraint::Using(names))) = first_join
+            && let Ok(table) = name_of(&mut from.relation, position)
+        {
+            let names = names.iter().flat_map(parts_of);
+            keys.values.extend(names.map(|name| (name.clone(), column(&table, &name))));
+        }
+    }
+    _ = select.visit(&mut keys);
+}
+
 pub(super) fn correct(select: &mut Select) -> Result<(), Error> {
     let Some(keeps) = select.from.iter_mut().filter_map(most_kept).max() else { return Ok(()) };
     let has_wildcard = select.projection.iter().any(|it| matches!(it, SelectItem::Wildcard(_)));

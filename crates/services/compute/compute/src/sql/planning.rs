@@ -1,0 +1,117 @@
+//! Turns a statement into a logical plan.
+//!
+//! DataFusion's planner misreads some valid statements, and accepts some that the standard does not. A statement is first planned by
+//! the standard's rules. If that fails, it is planned again with the remedy for that error, so a statement that DataFusion accepts
+//! stays valid, and keeps the names of its columns.
+
+use std::sync::Arc;
+
+use datafusion::common::tree_node::TreeNode;
+use datafusion::error::Result;
+use datafusion::execution::{FunctionRegistry, SessionState};
+use datafusion::logical_expr::planner::{
+    ExprPlanner, PlannerResult, RawAggregateExpr, RawWindowExpr,
+};
+use datafusion::logical_expr::{Expr, LogicalPlan};
+use datafusion::sql::parser::Statement;
+
+use super::syntax;
+use crate::error::Error;
+use crate::session::WithoutUniqueKeys;
+
+/// Another way to plan a statement.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Remedy {
+    /// A select list may name the columns that depend on a unique key of a subquery in `GROUP BY`.
+    UniqueKeys,
+    /// DataFusion leaves casts out of names, so `max(x)` and `max(x::text)` collide.
+    NamedCasts,
+    /// DataFusion takes the type of a `CASE` from its first result, even if that is a literal without a type.
+    TypedResultFirst,
+}
+
+/// Each remedy, with a part of the error that calls for it.
+const REMEDIES: [(Remedy, &str); 3] = [
+    (Remedy::UniqueKeys, "GROUP BY"),
+    (Remedy::NamedCasts, "duplicate unqualified field name"),
+    (Remedy::TypedResultFirst, "Utf8"),
+];
+
+pub(super) async fn plan(
+    state: &SessionState,
+    mut statement: Statement,
+) -> Result<LogicalPlan, Error> {
+    let unqualified = syntax::UnqualifiedNames::of(&mut statement);
+    let standard = match syntax::with_selected_sort_keys(&statement) {
+        Some(standard) => plan_with_remedies(state, standard).await.ok(),
+        None => None,
+    };
+    let plan = match standard {
+        Some(plan) => plan,
+        None => plan_with_remedies(state, statement).await.map_err(Error::of_planning)?,
+    };
+    unqualified.check(&plan)?;
+    Ok(plan)
+}
+
+async fn plan_with_remedies(state: &SessionState, statement: Statement) -> Result<LogicalPlan> {
+    let mut remedies = Vec::new();
+    loop {
+        let error = match plan_once(state.clone(), statement.clone(), &remedies).await {
+            Ok(plan) => return Ok(plan),
+            Err(error) => error,
+        };
+        let text = error.to_string();
+        let helps =
+            |(remedy, sign): &(Remedy, &str)| text.contains(sign) && !remedies.contains(remedy);
+        match REMEDIES.into_iter().find(helps) {
+            Some((remedy, _)) => remedies.push(remedy),
+            None => return Err(error),
+        }
+    }
+}
+
+async fn plan_once(
+    mut state: SessionState,
+    mut statement: Statement,
+    remedies: &[Remedy],
+) -> Result<LogicalPlan> {
+    if !remedies.contains(&Remedy::UniqueKeys) {
+        state.register_relation_planner(Arc::new(WithoutUniqueKeys))?;
+    }
+    if remedies.contains(&Remedy::NamedCasts) {
+        state.register_expr_planner(Arc::new(CastNamer))?;
+    }
+    if remedies.contains(&Remedy::TypedResultFirst) {
+        syntax::put_typed_results_first(&mut statement);
+    }
+    state.statement_to_plan(statement).await
+}
+
+/// Gives the arguments of aggregates and window functions names that include their casts.
+#[derive(Debug)]
+struct CastNamer;
+
+impl ExprPlanner for CastNamer {
+    fn plan_aggregate(
+        &self,
+        mut call: RawAggregateExpr,
+    ) -> Result<PlannerResult<RawAggregateExpr>> {
+        name_casts(&mut call.args)?;
+        Ok(PlannerResult::Original(call))
+    }
+
+    fn plan_window(&self, mut call: RawWindowExpr) -> Result<PlannerResult<RawWindowExpr>> {
+        name_casts(&mut call.args)?;
+        Ok(PlannerResult::Original(call))
+    }
+}
+
+fn name_casts(arguments: &mut [Expr]) -> Result<()> {
+    for argument in arguments.iter_mut().filter(|argument| argument.any_column_refs()) {
+        if argument.exists(|part| Ok(matches!(part, Expr::Cast(_) | Expr::TryCast(_))))? {
+            *argument = argument.clone().alias(argument.to_string());
+        }
+    }
+    Ok(())
+}
