@@ -54,3 +54,61 @@ SELECT id, (a + x) % id AS v FROM t WHERE id <> 0
 SELECT id, rank() OVER (ORDER BY id DESC) AS v, lag(x) OVER (ORDER BY id) AS w FROM u
 SELECT id, string_agg(g, '-') OVER (ORDER BY id) AS v, rank() OVER (ORDER BY id DESC) AS w FROM u
 SELECT id FROM t ORDER BY abs(x) > 30, id LIMIT 9
+
+-- Keys that were unique before an unnest, a join or a second grouping.
+SELECT count(*) FROM (SELECT DISTINCT g FROM (SELECT g, unnest(xs) AS x FROM (SELECT g, array_agg(x) AS xs FROM u GROUP BY g) l) r) d
+SELECT g, count(*) FROM (SELECT g, unnest(xs) AS x FROM (SELECT g, array_agg(x) AS xs FROM u GROUP BY g) l) r GROUP BY g
+SELECT count(*) FROM (SELECT 1 FROM (SELECT g, unnest(xs) AS x FROM (SELECT g, array_agg(x) AS xs FROM u GROUP BY g) l) r GROUP BY g, x) p
+SELECT DISTINCT k.a FROM (SELECT a FROM u GROUP BY a) k JOIN t ON k.a = t.a GROUP BY k.a, t.g
+SELECT l.a, count(*) FROM (SELECT a, count(*) AS n FROM u GROUP BY a) l FULL JOIN (SELECT a FROM t GROUP BY a) r ON l.a = r.a GROUP BY l.a
+
+-- The order of a subquery, and names in ORDER BY.
+SELECT * FROM (SELECT id FROM t ORDER BY x DESC NULLS LAST, id) s LIMIT 5
+WITH s AS (SELECT id, a FROM t ORDER BY x NULLS LAST, id) SELECT id + 1 FROM s WHERE a > 9 LIMIT 5 OFFSET 2
+SELECT id, row_number() OVER () FROM (SELECT id FROM u ORDER BY x NULLS LAST, id) s
+SELECT string_agg(g, '') FROM (SELECT g FROM t ORDER BY x NULLS LAST, id) s
+SELECT sum(id) FROM (SELECT id FROM t ORDER BY x NULLS LAST, id OFFSET 400) s
+SELECT -id AS id FROM u ORDER BY id + 0 LIMIT 3
+SELECT g, sum(x) AS x FROM t GROUP BY g ORDER BY sum(x), g LIMIT 2
+SELECT id AS n FROM u ORDER BY n * -1 LIMIT 3
+SELECT DISTINCT ON (g) g, id FROM u ORDER BY g, x NULLS LAST, g, id
+
+-- Orders and constants that an operator ends.
+SELECT t.id FROM t LEFT JOIN u ON t.id = u.id + 9 AND u.g = 'a' ORDER BY u.g NULLS LAST, t.id LIMIT 3
+SELECT g, a FROM t WHERE g = 'a' GROUP BY ROLLUP (g, a) ORDER BY g NULLS FIRST, a NULLS LAST LIMIT 1
+SELECT max(nullif(id, 0)) OVER (ORDER BY id) AS m FROM u ORDER BY m NULLS LAST LIMIT 1
+SELECT a, count(*) OVER () FROM (SELECT DISTINCT a FROM t) d ORDER BY a NULLS LAST LIMIT 2
+SELECT count(*) FROM (SELECT DISTINCT g, a, count(*) OVER (PARTITION BY g, id) FROM u LIMIT 300) d
+
+-- Conditions stay where they belong.
+SELECT * FROM (SELECT 'a' AS tag, count(*) AS n FROM t UNION ALL SELECT 'b', count(*) FROM u) c WHERE tag = 'b'
+SELECT t.id FROM t JOIN u ON t.id = u.id AND 3 = t.id WHERE t.id = 3
+SELECT id FROM u WHERE id >= 3 AND 3 < id
+SELECT l.id, m.id AS other, r.id AS third FROM u l CROSS JOIN u m JOIN u r ON l.id + m.id = r.id AND l.a = r.a
+SELECT t.id, u.id AS other FROM t JOIN u ON t.a IS NOT DISTINCT FROM u.a WHERE t.g = u.g
+SELECT l.id, m.id AS other FROM u l JOIN u m ON l.a IS NOT DISTINCT FROM m.a, u r WHERE l.id = r.id
+SELECT a, s['x'] FROM (SELECT -id AS a, s FROM (SELECT id, {'x': g} AS s FROM u) l LIMIT 100) r
+
+-- Named windows, whole rows, and literals without a type.
+SELECT id, sum(x) OVER (w ORDER BY id) FROM u WINDOW w AS (PARTITION BY g)
+SELECT max(CASE WHEN x > 0 THEN x * 3 ELSE '0' END) FROM t
+SELECT 1 FROM t HAVING 1 = 1
+
+-- Subqueries at every position, and with every operator between them and the outer columns.
+SELECT coalesce((SELECT 1 FROM u WHERE id > 1000 LIMIT 1), 0)
+SELECT id FROM u WHERE EXISTS (SELECT * FROM u l JOIN u r ON l.id = r.a WHERE r.id = u.id)
+SELECT id FROM u WHERE EXISTS (SELECT 1 FROM t l LEFT JOIN (SELECT * FROM t WHERE t.a = u.a) r ON l.id = r.id WHERE r.id IS NULL)
+SELECT id FROM u WHERE EXISTS (SELECT a FROM t WHERE id < 3 EXCEPT SELECT a FROM t WHERE t.g = u.g AND x > 80)
+SELECT id FROM u WHERE EXISTS (SELECT 1 FROM t WHERE t.a = u.a AND EXISTS (SELECT 1 FROM t i WHERE i.x = u.x AND i.g = t.g))
+SELECT id FROM u WHERE EXISTS (SELECT 1 FROM t WHERE t.a = u.a OFFSET 12)
+SELECT id, CASE a IN (SELECT a FROM u WHERE id < 9) WHEN true THEN 1 WHEN false THEN 0 END FROM t
+SELECT id, (SELECT max(x) FROM t WHERE x < u.x), (SELECT count(*) FROM t WHERE a = u.a HAVING count(*) > 12) AS n FROM u
+SELECT id, (SELECT t.id FROM t WHERE t.a = u.a ORDER BY t.x NULLS LAST, t.id LIMIT 1) AS first FROM u
+SELECT id FROM u ORDER BY (SELECT count(*) FROM t WHERE t.a = u.a), id LIMIT 4
+SELECT g, sum((SELECT count(*) FROM t WHERE t.a < u.a)) FROM u GROUP BY g
+SELECT u.id, l.* FROM u, LATERAL (SELECT count(*) AS n, 1 AS one FROM t WHERE t.a = u.a) l
+SELECT u.id, l.g FROM u, LATERAL (SELECT DISTINCT g FROM t WHERE t.x > u.x + 150) l
+SELECT u.id, l.other FROM u LEFT JOIN LATERAL (SELECT t.id AS other FROM t WHERE t.a = u.a ORDER BY t.id DESC LIMIT 2) l ON true
+SELECT id, v FROM u, unnest(ARRAY[u.a, u.x]) l (v)
+-- Which nine rows the limit returns is open, but the subquery must see the same nine.
+SELECT count(*) FROM (SELECT id FROM t ORDER BY g LIMIT 9) s WHERE (SELECT max(id) FROM t WHERE t.id <= s.id) = s.id

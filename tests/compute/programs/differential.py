@@ -30,6 +30,10 @@ GENERATORS: dict[str, Callable[[random.Random], Query]] = {
 # The errors that docs/reference/sql.md lists: a result does not fit its type, or a construct is not supported.
 REFUSALS = ("22003", "22008", "0A000")
 REFUSED_SHARE_MAX = 0.05
+# A change of the zone takes as long as a small query.
+QUERIES_PER_ZONE = 50
+# Ends a query that hangs.
+HANG_SECONDS = 30
 
 
 class Comparison:
@@ -37,6 +41,8 @@ class Comparison:
 
     def __init__(self, synod_url: str, shows_refusals: bool) -> None:
         self.ways = {"in one task": connect(synod_url), "in stages": connect(synod_url)}
+        for connection in self.ways.values():
+            connection.execute(f"SET statement_timeout = '{HANG_SECONDS}s'")
         self.ways["in stages"].execute("SET datafusion.execution.target_partitions = 3")
         self.shows_refusals = shows_refusals
         self.outcomes = collections.Counter[str]()
@@ -83,7 +89,7 @@ def compare(options: argparse.Namespace) -> bool:
             break
         chance = random.Random(f"{options.seed} {number}")
         query = GENERATORS[generator](chance)
-        zone = chance.choice(random_queries.ZONES) if query.depends_on_zone else "UTC"
+        zone = random_queries.ZONES[(options.seed + number // QUERIES_PER_ZONE) % len(random_queries.ZONES)]
         try:
             expected = judges.answer(query, zone)
         except Undecided as reason:

@@ -17,5 +17,3 @@ class Query:
     parameters: tuple[str | int, ...] = ()
     # Whether the order of the rows is part of the answer.
     is_ordered: bool = False
-    # Whether the session's time zone can change the answer.
-    depends_on_zone: bool = True

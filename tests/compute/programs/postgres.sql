@@ -7,6 +7,7 @@ SELECT 'a.c' SIMILAR TO 'a%' AS a, 'abc' SIMILAR TO 'b' AS b, 'abc' SIMILAR TO '
 SELECT 123456789012345678901234567890 AS a, 12345678901234567.89::numeric(38, 2) AS b, 1.005::numeric(9, 2) AS c, 1e30::float8::numeric(38, 2) AS d
 SELECT '{a,"b c"}'::text[] AS a, 2 = ANY('{1,2}') AS b, 'a' = ANY('{}') AS c
 SELECT (SELECT x FROM generate_series(1::bigint, 2) x)
+SELECT CASE WHEN x < 2 THEN (SELECT y FROM generate_series(1::bigint, 2) y WHERE y <= x) END AS a FROM generate_series(1::bigint, 2) x ORDER BY x
 SELECT (SELECT y FROM generate_series(1::bigint, 2) y WHERE y = x) FROM generate_series(2, 3) x ORDER BY x
 SELECT x::float8 AS a, x::real AS b FROM (VALUES ('0'), ('-0'), ('0.1'), ('1e6'), ('1e15'), ('0.0001'), ('1e-5'), ('NaN'), ('-Infinity')) AS v (x)
 SELECT x::numeric(38, 6) AS a FROM (VALUES ('0'), ('-0.00001'), ('10000'), ('12345678901234567890123456789012.345678')) AS v (x)

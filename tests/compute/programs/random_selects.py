@@ -1,7 +1,7 @@
 """Draws queries from PostgreSQL's grammar for SELECT, over all random tables and views.
 
-The methods of `Grammar` are named after its rules. Values are small integers and short texts, so that what goes wrong is
-the handling of rows. Every query has one right answer: whatever depends on an order gets an order over all columns.
+The methods of `Grammar` are named after its rules. Values are small integers and short texts, so that what goes wrong
+is the handling of rows. Every query has one right answer: whatever depends on an order gets an order over all columns.
 """
 
 import dataclasses
@@ -68,7 +68,7 @@ def query(chance: random.Random) -> Query:
     grammar = Grammar(chance, budget=chance.choice([1, 2, 2, 3, 3, 4]))
     select = grammar.select_statement(Scope(), grammar.columns())
     text, parameters = renumbered(select.text, grammar.parameters)
-    return Query(text, parameters=parameters, is_ordered=select.is_ordered, depends_on_zone=False)
+    return Query(text, parameters=parameters, is_ordered=select.is_ordered)
 
 
 def renumbered(text: str, drawn: list[str | int]) -> tuple[str, tuple[str | int, ...]]:
@@ -76,6 +76,10 @@ def renumbered(text: str, drawn: list[str | int]) -> tuple[str, tuple[str | int,
     used = list(dict.fromkeys(re.findall(r"\$\d+", text)))
     text = re.sub(r"\$\d+", lambda found: f"${used.index(found[0]) + 1}", text)
     return text, tuple(drawn[int(name[1:]) - 1] for name in used)
+
+
+def target_list(values: list[str], columns: dict[str, str]) -> str:
+    return ", ".join(f"{value} AS {name}" for value, name in zip(values, columns, strict=True))
 
 
 def views(seed: int) -> dict[str, str]:
@@ -133,6 +137,8 @@ class Grammar:
         with_clause = self.with_clause(scope) if self.spends(0.1) else ""
         if self.spends(0.15):
             body = self.sorted_subquery(scope, columns)
+        elif self.happens(0.08):
+            body = self.sorted_by_inputs(scope, columns)
         elif self.spends(0.15):
             body = self.ordered(self.set_operation(scope, columns), columns)
         else:
@@ -148,6 +154,8 @@ class Grammar:
 
     def set_operation(self, scope: Scope, columns: dict[str, str]) -> str:
         left = self.simple_select(scope, columns)
+        if self.happens(0.15):
+            return f"{left} UNION ALL SELECT {', '.join(self.constant(kind) for kind in columns.values())}"
         right = self.select_statement(scope, columns).text
         return f"{left} {self.chance.choice(SET_OPERATIONS)} ({right})"
 
@@ -178,10 +186,28 @@ class Grammar:
         if self.happens(0.2):
             inner += self.limit_clause()
         rows = self.scope_of(alias, inner_columns, scope)
-        targets = ", ".join(f"{self.simple_value(rows, kind)} AS {name}" for name, kind in columns.items())
-        condition = f" WHERE {self.comparison(rows)}" if self.happens(0.4) else ""
+        rest = f"FROM ({inner}) {alias}{f' WHERE {self.comparison(rows)}' if self.happens(0.4) else ''}"
+        if self.happens(0.15):
+            calls = {INT: "count(*)", TEXT: f"string_agg({self.column(rows, TEXT)}, '-')"}
+            return Select(f"SELECT {target_list([calls[kind] for kind in columns.values()], columns)} {rest}")
+        values = [self.simple_value(rows, kind) for kind in columns.values()]
+        if self.happens(0.2) and next(iter(columns.values())) == INT:
+            values[0] = self.chance.choice(["row_number()", f"lag({self.column(rows, INT)})"]) + " OVER ()"
         limit = self.limit_clause() if self.happens(0.8) else ""
-        return Select(f"SELECT {targets} FROM ({inner}) {alias}{condition}{limit}", is_ordered=True)
+        return Select(f"SELECT {target_list(values, columns)} {rest}{limit}", is_ordered=True)
+
+    def sorted_by_inputs(self, scope: Scope, columns: dict[str, str]) -> Select:
+        """ORDER BY with expressions over columns, whose names the select list gives to other values."""
+        source = self.from_list(scope)
+        rows = source.scope
+        values = [self.simple_value(rows, kind) for kind in columns.values()]
+        key = self.scalar_subquery(rows, INT) if self.spends(0.4) else f"{self.column(rows, INT)} + 0"
+        if len(rows.tables) == 1 and "SELECT" not in key:
+            key = key.replace(f"{rows.tables[0]}.", "")
+        order = f"ORDER BY {key}{self.chance.choice(DIRECTIONS)}, {self.total_order(rows)}"
+        limit = self.limit_clause() if self.happens(0.7) else ""
+        text = f"SELECT {target_list(values, columns)} FROM {source.text}{self.where_clause(rows)} {order}{limit}"
+        return Select(text, is_ordered=True)
 
     def simple_select(self, scope: Scope, columns: dict[str, str]) -> str:
         """SELECT [DISTINCT] target_list FROM from_list [WHERE] [GROUP BY] [HAVING]"""
@@ -194,8 +220,9 @@ class Grammar:
             return self.grouped_select(rows, columns, rest, has_keys=form == "grouped")
         values = [self.value(rows, kind) for kind in columns.values()]
         if form == "window" and next(iter(columns.values())) == INT:
-            values[0] = self.window_call(rows)
-        targets = ", ".join(f"{value} AS {name}" for value, name in zip(values, columns, strict=True))
+            values[0], window_clause = self.window_call(rows)
+            rest += window_clause
+        targets = target_list(values, columns)
         if form == "distinct on":
             key = self.column(rows, self.kind())
             first_rows = f"SELECT DISTINCT ON ({key}) {targets} {rest} ORDER BY {key}, {self.total_order(rows)}"
@@ -208,6 +235,8 @@ class Grammar:
             conditions.append(self.correlation(rows))
         if self.happens(0.5):
             conditions.append(self.condition(rows))
+        if len(rows.tables) > 1 and self.happens(0.15):
+            conditions.append(f"{self.column(rows, INT)} = {self.column(rows, INT)}")
         return " WHERE " + self.chance.choice([" AND "] * 5 + [" OR "]).join(conditions) if conditions else ""
 
     def grouped_select(self, rows: Scope, columns: dict[str, str], rest: str, has_keys: bool) -> str:
@@ -300,7 +329,13 @@ class Grammar:
             right = Source(f"({nested.text})", nested.scope)
         rows = left.scope.joined(right.scope)
         operator = self.chance.choice(["="] * 8 + ["<", "IS NOT DISTINCT FROM"])
-        condition = f"({self.column(left.scope, INT)} {operator} {self.column(right.scope, INT)})"
+        key = self.column(left.scope, INT)
+        if self.happens(0.1):
+            key += f" + {self.column(left.scope, INT)}"
+        condition = f"({key} {operator} {self.column(right.scope, INT)})"
+        if self.happens(0.15):
+            kind = self.kind()
+            condition += f" AND {self.column(left.scope, kind)} = {self.column(right.scope, kind)}"
         if self.happens(0.4):
             named = self.chance.choice([rows, left.scope, right.scope])
             condition += f" {self.chance.choice(['AND'] * 5 + ['OR'])} {self.condition(named)}"
@@ -327,7 +362,7 @@ class Grammar:
                                        f"CASE WHEN {first} > 1 THEN ARRAY[{second}] END"])
         join = self.chance.choice(["CROSS JOIN {}", "LEFT JOIN {} ON true"])
         text = join.format(f"unnest({elements}) {alias} (v)")
-        return Source(f"{left.text} {text}", left.scope.joined(Scope((Value(f"{alias}.v", INT),))))
+        return Source(f"{left.text} {text}", left.scope.joined(self.scope_of(alias, {"v": INT}, scope)))
 
     # --- Expressions ---
 
@@ -399,7 +434,7 @@ class Grammar:
             calls += [f"count({distinct}{argument})", f"sum({distinct}{argument})"]
             calls += ["count(*)", "count(*)"]
         if kind == INT and own.tables and self.happens(0.3):
-            calls.append(f"count({distinct}{own.tables[-1]}{self.chance.choice(['', '.*'])})")
+            calls.append(f"count({distinct}{own.tables[-1]}{self.chance.choice(['', '.*', '.*', '.*'])})")
         call = self.chance.choice(calls)
         return f"{call} FILTER (WHERE {self.comparison(own)})" if self.happens(0.15) else call
 
@@ -407,16 +442,23 @@ class Grammar:
         keys = [value.text for value in rows.own]
         return ", ".join(key + self.chance.choice(DIRECTIONS) for key in self.chance.sample(keys, k=len(keys)))
 
-    def window_call(self, rows: Scope) -> str:
+    def window_call(self, rows: Scope) -> tuple[str, str]:
+        """The call, and the WINDOW clause that it needs."""
         partition = f"PARTITION BY {self.value(rows, self.kind())} " if self.happens(0.6) else ""
+        window_clause = ""
+        if self.happens(0.3):
+            window_clause = f" WINDOW base AS ({partition})"
+            partition = "base "
         argument = self.column(rows, INT)
-        return self.one_of(
+        call = self.one_of(
             lambda: f"row_number() OVER ({partition}ORDER BY {self.total_order(rows)})",
             lambda: f"lag({argument}) OVER ({partition}ORDER BY {self.total_order(rows)})",
             lambda: f"rank() OVER ({partition}ORDER BY {argument}{self.chance.choice(DIRECTIONS)})",
             lambda: f"sum({self.value(rows, INT)}) OVER ({partition}ORDER BY {argument})",
+            lambda: f"max({argument}) OVER ({partition}ORDER BY {self.column(rows, INT)})",
             lambda: f"count(*) OVER ({partition})",
         )
+        return call, window_clause
 
     def comparison(self, rows: Scope) -> str:
         kind = self.kind()
@@ -426,6 +468,8 @@ class Grammar:
             lambda: f"{left} {self.chance.choice(COMPARISONS)} {self.constant(kind)}",
             lambda: f"{left} {self.chance.choice(COMPARISONS[3:])} {self.visible(rows, kind)}",
             lambda: f"coalesce({left}, {self.constant(kind)}) {self.chance.choice(COMPARISONS)} {self.constant(kind)}",
+            lambda: f"{self.constant(kind)} {self.chance.choice(COMPARISONS)} {left}",
+            lambda: f"{left} = {self.literal(kind)}",
             lambda: f"{left} IS {negation}NULL",
             lambda: f"{left} {negation}IN ({self.constant(kind)}, {self.constant(kind)})",
             lambda: f"({left} IS {negation}DISTINCT FROM {self.visible(rows, kind)})",
