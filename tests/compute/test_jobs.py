@@ -199,6 +199,18 @@ def test_job_survival(run: Run) -> None:
         expect_files(cluster, "first", "counts.csv", "second", "third")
 
 
+def test_paused_endpoint(run: Run) -> None:
+    """Queries and jobs go on to the next endpoint if the first accepts connections, but never responds."""
+    with run.cluster() as cluster:
+        store_inputs(cluster)
+        held = HeldJob(cluster, "output")
+        held.release()
+        cluster.processes["n1"].send_signal(signal.SIGSTOP)
+        with client(cluster, "-o", "csv", "sql", "SELECT 7 AS n") as query, client(cluster, *held.words) as job:
+            printed = [command.communicate(timeout=TIMEOUT_SECONDS) for command in (query, job)]
+        expect([stdout for stdout, _ in printed] == ["n\n7\n", "1\t2\t4\n"], f"the commands print {printed}")
+
+
 def test_job_recovery(run: Run) -> None:
     """A cluster that is recovered from one node does not run the jobs of the lost one."""
     with run.cluster() as cluster:

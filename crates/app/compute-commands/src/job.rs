@@ -11,6 +11,7 @@ mod waiting;
 
 #[cfg(feature = "compute")]
 pub(crate) use {
+    calls::unless_silent,
     report::of_result as report_result,
     submit::{detach, random_id, run},
     waiting::Waiting,

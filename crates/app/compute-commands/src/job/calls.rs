@@ -133,6 +133,14 @@ impl Wait<'_> {
 }
 
 async fn in_time<T>(response: impl Future<Output = Result<T, Status>>) -> Result<T, Problem> {
+    unless_silent(response).await.map_err(problem)
+}
+
+/// Waits for a response that a working member sends at once. The pings of a connection do not notice a member that was paused
+/// before it accepted that connection.
+pub(crate) async fn unless_silent<T>(
+    response: impl Future<Output = Result<T, Status>>,
+) -> Result<T, Status> {
     let silent = || Status::unavailable(format!("the member was silent for {SILENCE_TIMEOUT:?}"));
-    timeout(SILENCE_TIMEOUT, response).await.unwrap_or_else(|_| Err(silent())).map_err(problem)
+    timeout(SILENCE_TIMEOUT, response).await.unwrap_or_else(|_| Err(silent()))
 }

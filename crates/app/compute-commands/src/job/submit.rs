@@ -239,7 +239,8 @@ impl<'a, S: Submission> Submitted<'a, S> {
         let channel = self.cluster.one(member).await?;
         self.stage.send_replace(Stage::Sent);
         let lost = |status| self.problem(&status);
-        let mut replies = self.request.clone().send(channel).await.map_err(lost)?.into_inner();
+        let response = calls::unless_silent(self.request.clone().send(channel)).await;
+        let mut replies = response.map_err(lost)?.into_inner();
         let mut job = Job::default();
         while let Some(reply) = replies.message().await.map_err(lost)? {
             S::observe(reply, &mut job);

@@ -5,7 +5,7 @@
 //! long as nothing was printed.
 
 use super::print::{Format, Printer};
-use crate::job::{Waiting, random_id};
+use crate::job::{Waiting, random_id, unless_silent};
 use bytes::Bytes;
 use datafusion::arrow::buffer::Buffer;
 use datafusion::arrow::error::ArrowError;
@@ -61,8 +61,8 @@ async fn run_at(
     let problem = |status| Problem::of_job(&status, kind);
     let mut client =
         ComputeClient::new(cluster.one(member).await?).max_decoding_message_size(usize::MAX);
-    let (mut replies, mut session) =
-        (client.sql(request).await.map_err(problem)?.into_inner(), None);
+    let mut replies = unless_silent(client.sql(request)).await.map_err(problem)?.into_inner();
+    let mut session = None;
     while let Some(reply) = replies.message().await.map_err(problem)? {
         match reply.reply {
             Some(Reply::Arrow(piece)) => {
