@@ -14,7 +14,7 @@ from tests.harness.run import Run
 
 pytestmark = pytest.mark.engine
 
-QUERIES = SOURCES / "answers.sql"
+QUERIES = [SOURCES / "answers.sql", SOURCES / "functions.sql"]
 # The number of files of each table, and of rows in a file.
 TABLES = {"t": (7, 60), "u": (4, 10)}
 
@@ -47,7 +47,7 @@ def comparable(rows: list[list[Any]]) -> list[str]:
 
 def test_answers(run: Run) -> None:
     """Subqueries with NULLs, joins without equality, set operations and windows return DuckDB's rows."""
-    queries = [line for line in QUERIES.read_text().splitlines() if line and not line.startswith("--")]
+    queries = [line for path in QUERIES for line in path.read_text().splitlines() if line and not line.startswith("--")]
     queries.append(f"SELECT id{' + a - x' * 50} AS v, (x::double{' + a' * 60})::int AS w FROM u")
     tables = write_tables(run)
     with run.cluster() as cluster:

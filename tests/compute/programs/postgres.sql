@@ -5,6 +5,10 @@ SELECT x, x, x::text, *, row_number() OVER (ORDER BY x) FROM (VALUES (1::bigint)
 SELECT x::text, count(*) FROM generate_series(9::bigint, 11) x GROUP BY x::text ORDER BY x::text OFFSET 1 FETCH FIRST ROW ONLY
 SELECT 'a.c' SIMILAR TO 'a%' AS a, 'abc' SIMILAR TO 'b' AS b, 'abc' SIMILAR TO 'a.c' AS c, 'a_' SIMILAR TO '(a|b)[_x]' AS d, 'abcd'::varchar(3)::text AS e
 SELECT 123456789012345678901234567890 AS a, 12345678901234567.89::numeric(38, 2) AS b, 1.005::numeric(9, 2) AS c, 1e30::float8::numeric(38, 2) AS d
+SELECT array_remove(x, 1::int) AS a, array_remove(x, NULL) AS b, array_replace(x, 1::int, 2::int) AS c, x @> x AS d, array_position(x, 1::int, 9)::int AS e, (cardinality(x) / 2)::text AS f FROM (VALUES (ARRAY[1::int, NULL, 1::int])) AS v (x)
+SELECT regexp_match('b', '(a)?(b)') AS a, regexp_replace('ab', 'a', '\&\\') AS b, encode('a'::bytea, 'base64') AS c, length('é'::bytea) AS d
+SELECT extract(second FROM TIME '09:00:01.5')::float8 AS a, date_part('second', INTERVAL '1 day -7.25 seconds') AS b, (extract(day FROM DATE '2025-01-07')::int / 2)::text AS c
+SELECT (rank() OVER (ORDER BY x) / 2)::text AS a, lag(x, NULL) OVER (ORDER BY x) AS b FROM generate_series(1::bigint, 3) x ORDER BY x
 SELECT '{a,"b c"}'::text[] AS a, 2 = ANY('{1,2}') AS b, 'a' = ANY('{}') AS c
 SELECT (SELECT x FROM generate_series(1::bigint, 2) x)
 SELECT CASE WHEN x < 2 THEN (SELECT y FROM generate_series(1::bigint, 2) y WHERE y <= x) END AS a FROM generate_series(1::bigint, 2) x ORDER BY x

@@ -44,7 +44,11 @@ pub(super) fn reworded(text: &str) -> String {
         || text.contains("Unsupported OFFSET expression")
     {
         "LIMIT and OFFSET are not supported with anything but constants".to_owned()
-    } else if text.contains("only support Literal types for field") {
+    } else if text.contains("cannot be larger than end bound") {
+        "a frame that ends before it begins is not supported: swap its bounds".to_owned()
+    } else if text.contains("only support Literal types for field")
+        || text.contains("literal for the second argument of nth_value")
+    {
         "lag(), lead(), nth_value() and ntile() are not supported with anything but constants behind their first argument".to_owned()
     } else if text.contains("RecursionLimitReached") || text.contains("recursion limit reached") {
         "the query's plan is nested too deeply to be sent to the nodes: store a part of it with COPY, and query that".to_owned()

@@ -9,14 +9,13 @@ use datafusion::arrow::array::{Array, ArrayRef, AsArray};
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::compute::kernels::length::length;
 use datafusion::arrow::datatypes::{
-    DataType, FieldRef, Float64Type, Int64Type, IntervalMonthDayNanoType, TimeUnit,
+    DataType, Float64Type, Int64Type, IntervalMonthDayNanoType, TimeUnit,
 };
 use datafusion::error::Result;
-use datafusion::execution::{FunctionRegistry, SessionState};
-use datafusion::logical_expr::{
-    ColumnarValue, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
-};
+use datafusion::execution::SessionState;
+use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF};
 
+use super::functions::{Implementation, value_like, wrap};
 use crate::error::Error;
 use crate::limits::FUNCTION_RESULT_BYTES_MAX;
 
@@ -50,62 +49,38 @@ const FUNCTIONS: [(&str, Growth); 7] = [
 
 /// Replaces these functions of a session by ones with a limit.
 pub(crate) fn register(state: &mut SessionState) -> Result<()> {
-    for (name, growth) in FUNCTIONS {
-        let inner = state.udf(name)?;
-        state.register_udf(Arc::new(ScalarUDF::from(Bounded { inner, growth })))?;
-    }
-    Ok(())
+    FUNCTIONS.into_iter().try_for_each(|(name, growth)| wrap(state, name, growth))
 }
 
-#[derive(PartialEq, Eq, Hash, Debug)]
-struct Bounded {
-    inner: Arc<ScalarUDF>,
-    growth: Growth,
-}
-
-impl ScalarUDFImpl for Bounded {
-    fn name(&self) -> &str {
-        self.inner.name()
-    }
-
-    fn aliases(&self) -> &[String] {
-        self.inner.aliases()
-    }
-
-    fn signature(&self) -> &Signature {
-        self.inner.signature()
-    }
-
-    fn coerce_types(&self, types: &[DataType]) -> Result<Vec<DataType>> {
-        self.inner.coerce_types(types)
-    }
-
-    fn return_type(&self, types: &[DataType]) -> Result<DataType> {
-        self.inner.return_type(types)
-    }
-
-    fn return_field_from_args(&self, arguments: ReturnFieldArgs) -> Result<FieldRef> {
-        self.inner.return_field_from_args(arguments)
-    }
-
-    fn invoke_with_args(&self, call: ScalarFunctionArgs) -> Result<ColumnarValue> {
+impl Implementation for Growth {
+    fn invoke(&self, inner: &ScalarUDF, mut call: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        if let (Self::Pad, [_, length, ..]) = (self, &mut call.args[..]) {
+            *length = at_least_zero(length)?;
+        }
         // A call with constants alone has one result, which is then copied for each row.
         let is_constant = call.args.iter().all(|it| matches!(it, ColumnarValue::Scalar(_)));
         let copies = if is_constant { call.number_rows.max(1) } else { 1 };
-        let bytes =
-            self.growth.bytes(&ColumnarValue::values_to_arrays(&call.args)?)? * copies as f64;
+        let bytes = self.bytes(&ColumnarValue::values_to_arrays(&call.args)?)? * copies as f64;
         if bytes > FUNCTION_RESULT_BYTES_MAX as f64 {
             let text = format!(
                 "{}() would need {:.0} MiB of memory for {} rows, and the limit is {} MiB: use smaller arguments, or `FROM range(N)` for many rows",
-                self.name(),
+                inner.name(),
                 bytes / f64::from(1 << 20),
                 call.number_rows.max(1),
                 FUNCTION_RESULT_BYTES_MAX >> 20
             );
             return Err(Error::invalid(text).into());
         }
-        self.inner.invoke_with_args(call)
+        inner.invoke_with_args(call)
     }
+}
+
+/// DataFusion's `lpad` and `rpad` panic at a negative length in a column.
+fn at_least_zero(length: &ColumnarValue) -> Result<ColumnarValue> {
+    let lengths = length.to_array(1)?;
+    let Some(lengths) = lengths.as_primitive_opt::<Int64Type>() else { return Ok(length.clone()) };
+    let clamped = lengths.unary::<_, Int64Type>(|length| length.max(0));
+    value_like(Arc::new(clamped), std::slice::from_ref(length))
 }
 
 impl Growth {

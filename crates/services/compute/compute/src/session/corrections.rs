@@ -5,18 +5,25 @@
 
 mod aggregates;
 mod broadcast_join;
+mod calls;
 mod common_type;
 mod constant_keys;
 mod constant_rows;
 mod decorrelation;
 mod distinct_on;
+mod expansions;
+mod formulas;
+mod fractions;
 mod in_subquery;
 mod join_keys;
 mod known_properties;
+mod modifiers;
 mod nested_loop;
 mod nulls;
+mod numeric_origin;
 mod optimizer;
 mod order;
+mod patterns;
 mod plans;
 mod pushdown;
 mod range_frame;
@@ -43,6 +50,7 @@ use datafusion::optimizer::analyzer::resolve_grouping_function::ResolveGroupingF
 use datafusion::optimizer::analyzer::type_coercion::TypeCoercion;
 
 pub(crate) use self::common_type::common_type;
+use self::fractions::Quotients;
 use self::plans::Names;
 use self::rewriter::Rewriter;
 pub(crate) use self::unique_keys::WithoutUniqueKeys;
@@ -72,11 +80,18 @@ pub(super) fn build(mut builder: SessionStateBuilder) -> Result<SessionState> {
 
 /// Gives every expression and column of a plan its final type.
 pub(crate) fn with_final_types(plan: LogicalPlan, options: &ConfigOptions) -> Result<LogicalPlan> {
+    typed(plan.clone(), options, Quotients::Floats)
+        .or_else(|error| typed(plan, options, Quotients::Integers).map_err(|_| error))
+}
+
+fn typed(plan: LogicalPlan, options: &ConfigOptions, quotients: Quotients) -> Result<LogicalPlan> {
     let zone = Zone::of_session(options)?;
     let plan = ResolveGroupingFunction::new().analyze(plan, options)?.transform_up_with_subqueries(
         |node| {
             let rewriter = Rewriter::of(&node, &zone);
+            let node = rewriter.keep_fractions(node, quotients)?;
             let node = rewriter.rewrite(node, |it, expression| {
+                let expression = patterns::correct(it.correct_call(expression)?);
                 it.unify_operands(
                     it.correct_time(it.widen_operands(similar_to::correct(expression)?)?)?,
                 )

@@ -2,11 +2,19 @@
 //!
 //! A plan travels to the executors with only the names of its functions. So each call ends with two constants: the session's zone,
 //! and a NULL of the result's type.
+//!
+//! An executor of an older release fails at a name that it does not know. So a correction either builds on the functions that
+//! releases have, or replaces a function under its own name, as [`wrapper`] and [`aggregate`] do.
 
+mod aggregate;
 mod conversion;
 mod numbers;
+mod percentile;
+mod regular_expressions;
+mod rounding;
 mod sliding;
 mod times;
+mod wrapper;
 
 use std::sync::Arc;
 
@@ -22,7 +30,9 @@ use datafusion::logical_expr::{
     Volatility, lit,
 };
 
+pub(super) use self::aggregate::wrapped;
 pub(super) use self::sliding::sliding;
+pub(super) use self::wrapper::{Implementation, value_like, wrap};
 use crate::error::Error;
 use crate::time::Zone;
 
@@ -95,6 +105,9 @@ pub(super) fn register(state: &mut SessionState) -> Result<()> {
     for (function, ..) in FUNCTIONS {
         state.register_udf(Arc::new(function.definition(DataType::Null)))?;
     }
+    aggregate::register(state)?;
+    regular_expressions::register(state)?;
+    rounding::register(state)?;
     sliding::register(state)
 }
 

@@ -3,6 +3,7 @@
 mod case_results;
 mod clauses;
 mod conditions;
+mod functions;
 mod merged_columns;
 mod sort_keys;
 mod using;
@@ -98,6 +99,7 @@ impl VisitorMut for Corrector {
     fn post_visit_expr(&mut self, expression: &mut Expr) -> ControlFlow<Error> {
         use CharacterLength::IntegerLength;
         conditions::regroup(expression);
+        functions::correct(expression);
         match expression {
             Expr::AtTimeZone { timestamp, time_zone } => {
                 *expression = call("timezone", [take(time_zone), take(timestamp)])

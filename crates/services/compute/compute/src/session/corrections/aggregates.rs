@@ -7,6 +7,8 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::error::Result;
 use datafusion::logical_expr::{Expr, LogicalPlan, WindowFunctionDefinition};
 
+use super::expansions::expand;
+use super::formulas;
 use super::rewriter::Rewriter;
 use crate::error::Error;
 use crate::session::functions::{Function, sliding};
@@ -15,7 +17,15 @@ use crate::session::functions::{Function, sliding};
 const SUMMED_DIGITS_MAX: (u8, u8) = (25, 63);
 
 impl Rewriter<'_> {
-    pub(super) fn correct_aggregates(&self, mut node: LogicalPlan) -> Result<LogicalPlan> {
+    pub(super) fn correct_aggregates(&self, node: LogicalPlan) -> Result<LogicalPlan> {
+        let node = self.rewrite(node, Self::correct_modifiers)?;
+        let with_formulas = |node| {
+            expand(node, formulas::from_other_aggregates, |node| self.encode_aggregates(node))
+        };
+        expand(node, |call, calls| self.with_all_peers(call, calls), with_formulas)
+    }
+
+    fn encode_aggregates(&self, mut node: LogicalPlan) -> Result<LogicalPlan> {
         let expressions = match &mut node {
             LogicalPlan::Aggregate(aggregate) => &mut aggregate.aggr_expr,
             LogicalPlan::Window(window) => &mut window.window_expr,

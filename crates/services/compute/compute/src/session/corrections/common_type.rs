@@ -23,7 +23,7 @@ use crate::session::functions::Function;
 use crate::time::{is_instant, is_point, is_span, unit_of};
 
 /// The length of an interval in nanoseconds.
-const LENGTH: DataType = DataType::Decimal128(38, 0);
+pub(super) const LENGTH: DataType = DataType::Decimal128(38, 0);
 
 /// `None` if DataFusion's choice is right.
 pub(crate) fn common_type(types: &[DataType]) -> Option<DataType> {

@@ -1,4 +1,4 @@
-//! DataFusion's simplifier forgets NULL when it merges lists of `IN`, and in `x ~ '.*'` and `x # x`. This hides such expressions
+//! DataFusion's simplifier forgets NULL when it merges lists of `IN`, and in `x # x`. This hides such expressions
 //! from it.
 
 use std::mem::take;
@@ -49,14 +49,6 @@ impl Rewriter<'_> {
                         **right = self.hidden(take(right))?
                     }
                     Operator::BitwiseXor => **right = self.hidden(take(right))?,
-                    Operator::RegexMatch
-                    | Operator::RegexIMatch
-                    | Operator::RegexNotMatch
-                    | Operator::RegexNotIMatch
-                        if **right == lit(".*") =>
-                    {
-                        **right = lit(".?")
-                    }
                     _ => {}
                 }
             }

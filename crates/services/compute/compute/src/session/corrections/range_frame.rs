@@ -7,9 +7,10 @@ use datafusion::arrow::datatypes::{DataType, IntervalUnit};
 use datafusion::common::ScalarValue;
 use datafusion::error::Result;
 use datafusion::logical_expr::expr::WindowFunctionParams;
-use datafusion::logical_expr::{WindowFrameBound, WindowFrameUnits};
+use datafusion::logical_expr::{Expr, WindowFrame, WindowFrameBound, WindowFrameUnits, lit, when};
 
 use super::common_type::timestamp_for;
+use super::expansions::Calls;
 use super::rewriter::Rewriter;
 use crate::error::Error;
 use crate::time::{instant_type, is_point};
@@ -30,9 +31,14 @@ impl Rewriter<'_> {
             .iter()
             .map(|it| it.split_once('.').map_or(0, |it| it.1.len().min(18) as i8))
             .max();
-        let (WindowFrameUnits::Range, [key], Some(places)) =
-            (frame.units, &mut window.order_by[..], places)
-        else {
+        let (WindowFrameUnits::Range, [key, ..]) = (frame.units, &mut window.order_by[..]) else {
+            return Ok(());
+        };
+        let Some(places) = places else {
+            if lacks_range(&self.type_of(&key.expr)) {
+                // Without offsets, the two mean the same.
+                window.window_frame.units = WindowFrameUnits::Groups;
+            }
             return Ok(());
         };
         let has_days = |offset: &&str| {
@@ -51,9 +57,49 @@ impl Rewriter<'_> {
             integer if integer.is_integer() => DataType::Decimal128(38, places),
             float if float.is_floating() => DataType::Float64,
             point if is_point(&point) => timestamp_for(&[point]),
+            other if lacks_range(&other) => {
+                return Err(Error::invalid("RANGE with an offset is not supported for this type of key: order by a number, a date or a timestamp").into());
+            }
             _ => return Ok(()),
         };
         key.expr = self.cast(take(&mut key.expr), &wide)?;
         Ok(())
     }
+
+    /// A formula for [`super::expansions::expand`].
+    ///
+    /// DataFusion computes a frame that ends with `n PRECEDING` without waiting for later rows. But no offset moves a key such as
+    /// NULL or infinity, so its frame ends with its last peer, which may be in a later batch. Such rows get the result of a frame
+    /// that ends with `CURRENT ROW`.
+    pub(super) fn with_all_peers(&self, call: &Expr, calls: &mut Calls) -> Result<Option<Expr>> {
+        let Expr::WindowFunction(window) = call else { return Ok(None) };
+        let frame = &window.params.window_frame;
+        let (WindowFrameUnits::Range, WindowFrameBound::Preceding(offset), [key]) =
+            (frame.units, &frame.end_bound, &window.params.order_by[..])
+        else {
+            return Ok(None);
+        };
+        let key = &key.expr;
+        let is_unmoved = match offset {
+            ScalarValue::Float64(_) => {
+                let is_too_large = (key.clone() - lit(offset.clone())).eq(key.clone());
+                key.clone().is_null().or(is_too_large)
+            }
+            _ if self.is_nullable(key) => key.clone().is_null(),
+            _ => return Ok(None),
+        };
+        let mut with_peers = window.clone();
+        let start = frame.start_bound.clone();
+        with_peers.params.window_frame =
+            WindowFrame::new_bounds(frame.units, start, WindowFrameBound::CurrentRow);
+        let with_peers = calls.add(Expr::WindowFunction(with_peers));
+        when(is_unmoved, with_peers).otherwise(calls.add(call.clone())).map(Some)
+    }
+}
+
+/// Whether DataFusion fails at a `RANGE` over a key of this type.
+fn lacks_range(key: &DataType) -> bool {
+    key.is_temporal() && !is_point(key)
+        || key.is_binary()
+        || matches!(key, DataType::Struct(_) | DataType::Map(..))
 }

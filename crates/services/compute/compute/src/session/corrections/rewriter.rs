@@ -30,7 +30,7 @@ impl<'a> Rewriter<'a> {
     pub(super) fn rewrite(
         &self,
         node: LogicalPlan,
-        change: fn(&Self, Expr) -> Result<Expr>,
+        change: impl Fn(&Self, Expr) -> Result<Expr>,
     ) -> Result<LogicalPlan> {
         change_expressions(node, |expression| change(self, expression))
     }

@@ -14,6 +14,7 @@ use datafusion::logical_expr::{
 use datafusion::sql::sqlparser::ast::{self, BinaryOperator, TimezoneInfo};
 
 use super::common_type::timestamp_for;
+use super::numeric_origin::WRITTEN_INTEGER;
 use super::rewriter::Rewriter;
 use crate::error::Error;
 use crate::session::functions::Function;
@@ -24,12 +25,15 @@ const INTERVAL: DataType = DataType::Interval(IntervalUnit::MonthDayNano);
 /// The name of the field in a cast to a `TIMESTAMP` without a precision.
 const PLAIN_TIMESTAMP: &str = "timestamp";
 
-/// Gives `TIMESTAMP` microseconds, and plans the products of intervals and numbers.
+/// Gives `TIMESTAMP` microseconds, marks the casts to integers, and plans the products of intervals and numbers.
 #[derive(Debug)]
 pub(super) struct Planner;
 
 impl TypePlanner for Planner {
     fn plan_type_field(&self, written: &ast::DataType) -> Result<Option<FieldRef>> {
+        if let Some(integer) = integer_type(written) {
+            return Ok(Some(Field::new(WRITTEN_INTEGER, integer, true).into()));
+        }
         let ast::DataType::Timestamp(precision, zone) = written else { return Ok(None) };
         let (name, unit) = match precision {
             None => (PLAIN_TIMESTAMP, TimeUnit::Microsecond),
@@ -48,6 +52,17 @@ impl TypePlanner for Planner {
             )
             .into(),
         ))
+    }
+}
+
+fn integer_type(written: &ast::DataType) -> Option<DataType> {
+    use ast::DataType::{BigInt, Int, Int2, Int4, Int8, Integer, SmallInt, TinyInt};
+    match written {
+        TinyInt(_) => Some(DataType::Int8),
+        SmallInt(_) | Int2(_) => Some(DataType::Int16),
+        Int(_) | Integer(_) | Int4(_) => Some(DataType::Int32),
+        BigInt(_) | Int8(_) => Some(DataType::Int64),
+        _ => None,
     }
 }
 
@@ -112,8 +127,18 @@ fn with_zone(data_type: &DataType, has_zone: bool) -> DataType {
     if has_zone { instant_type(unit) } else { DataType::Timestamp(unit, None) }
 }
 
-fn text_of(expression: &Expr) -> Option<&str> {
+/// The timestamp with this unit that is an instant if the type is one.
+fn in_unit(data_type: &DataType, unit: TimeUnit) -> DataType {
+    if is_instant(data_type) { instant_type(unit) } else { DataType::Timestamp(unit, None) }
+}
+
+pub(super) fn text_of(expression: &Expr) -> Option<&str> {
     expression.as_literal()?.try_as_str()?
+}
+
+/// The field that the first argument of `date_part` names, in lower case.
+pub(super) fn field_name(argument: &Expr) -> Option<String> {
+    Some(text_of(argument)?.trim_matches(['\'', '"']).to_lowercase())
 }
 
 impl Rewriter<'_> {
@@ -189,7 +214,7 @@ impl Rewriter<'_> {
                 self.call(Function::Bin, [self.cast(take(stride), &INTERVAL)?, self.cast(take(time), &result)?, origin], &result)
             }
             ("date_part", [part, time]) => {
-                let is_epoch = text_of(part).is_some_and(|it| it.trim_matches(['\'', '"']).eq_ignore_ascii_case("epoch"));
+                let is_epoch = field_name(part).as_deref() == Some("epoch");
                 match self.type_of(time) {
                     found if is_epoch && found.is_temporal() => return self.call(Function::Epoch, [take(time)], &DataType::Float64).map(Some),
                     DataType::Duration(_) => *time = cast(take(time), INTERVAL),
@@ -206,6 +231,21 @@ impl Rewriter<'_> {
                 Err(Error::invalid("to_char() of an interval or a number is not supported: use extract(), round() or a cast").into())
             }
             ("to_date", [time]) if is_instant(&self.type_of(time)) => self.cast(take(time), &DataType::Date32),
+            // DataFusion rounds the times before 1970 up.
+            ("to_unixtime", [time]) if is_point(&self.type_of(time)) => {
+                let seconds = in_unit(&self.type_of(time), TimeUnit::Second);
+                Ok(cast(self.cast(take(time), &seconds)?, DataType::Int64))
+            }
+            (name @ ("to_timestamp_seconds" | "to_timestamp_millis" | "to_timestamp_micros"), [time]) if is_point(&self.type_of(time)) => {
+                let unit = match name {
+                    "to_timestamp_seconds" => TimeUnit::Second,
+                    "to_timestamp_millis" => TimeUnit::Millisecond,
+                    _ => TimeUnit::Microsecond,
+                };
+                let coarser = in_unit(&self.type_of(time), unit);
+                *time = self.cast(take(time), &coarser)?;
+                return Ok(None);
+            }
             ("to_time", [time]) if is_instant(&self.type_of(time)) => self.cast(take(time), &DataType::Time64(TimeUnit::Nanosecond)),
             ("to_local_time", [time]) if is_instant(&self.type_of(time)) => zoned(time, false),
             (name @ ("to_date" | "to_timestamp"), [text, pattern]) => {

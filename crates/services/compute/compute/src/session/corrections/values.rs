@@ -8,7 +8,7 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::error::Result;
 use datafusion::logical_expr::{
-    BinaryExpr, Cast, Expr, LogicalPlan, Operator, Projection, TryCast,
+    BinaryExpr, Cast, Expr, LogicalPlan, Operator, Projection, TryCast, cast,
 };
 
 use super::rewriter::Rewriter;
@@ -78,6 +78,10 @@ impl Rewriter<'_> {
                 if needs_own_cast(&self.type_of(&expr), &result) || result.is_numeric() =>
             {
                 self.call(Function::TryConvert, [*expr], &result)
+            }
+            // The name of the field has served `fractions`, and would keep equal casts apart.
+            Expr::Cast(Cast { expr, field }) if !field.name().is_empty() => {
+                Ok(cast(*expr, field.data_type().clone()))
             }
             Expr::Cast(_) | Expr::TryCast(_) => Ok(expression),
             // DataFusion computes a number of days, but estimates its range as a duration.

@@ -1,9 +1,12 @@
 //! The encoded form of a window function lacks its `FILTER`, its `IGNORE NULLS`, and whether the optimizer has reversed it. This
 //! moves the first into the argument and the second into the function's name, and prevents the third where it matters.
 
+use std::ops::Range;
 use std::sync::Arc;
 
+use datafusion::arrow::array::ArrayRef;
 use datafusion::arrow::datatypes::{DataType, FieldRef};
+use datafusion::common::ScalarValue;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::error::Result;
 use datafusion::execution::{FunctionRegistry, SessionState};
@@ -14,35 +17,19 @@ use datafusion::logical_expr::function::{
 };
 use datafusion::logical_expr::{
     Expr, LogicalPlan, PartitionEvaluator, Signature, WindowFunctionDefinition, WindowUDF,
-    WindowUDFImpl, when,
+    WindowUDFImpl, lit, when,
 };
 use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr::expressions::Literal;
 
 use crate::error::Error;
 
 /// The window functions for which `IGNORE NULLS` has a meaning.
 const NAVIGATING: [&str; 5] = ["first_value", "lag", "last_value", "lead", "nth_value"];
 
-/// The aggregates that skip a row whose first argument is NULL.
-const SKIPPING_NULLS: [&str; 17] = [
-    "avg",
-    "bit_and",
-    "bit_or",
-    "bit_xor",
-    "bool_and",
-    "bool_or",
-    "corr",
-    "count",
-    "max",
-    "median",
-    "min",
-    "stddev",
-    "stddev_pop",
-    "string_agg",
-    "sum",
-    "var",
-    "var_pop",
-];
+/// The aggregates that do not skip a row whose first argument is NULL.
+const KEEPING_NULLS: [&str; 5] =
+    ["array_agg", "first_value", "grouping", "last_value", "nth_value"];
 
 /// Adds the functions that corrected plans call.
 pub(crate) fn register(state: &mut SessionState) -> Result<()> {
@@ -71,15 +58,22 @@ pub(super) fn correct(window: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
 
 fn correct_call(WindowFunction { mut fun, mut params }: WindowFunction) -> Result<WindowFunction> {
     if let Some(filter) = params.filter.take() {
-        let Some(first) = params.args.first_mut().filter(|_| SKIPPING_NULLS.contains(&fun.name()))
-        else {
+        let skips_nulls = matches!(fun, WindowFunctionDefinition::AggregateUDF(_))
+            && !KEEPING_NULLS.contains(&fun.name());
+        let Some(first) = params.args.first_mut().filter(|_| skips_nulls) else {
             let text = format!(
-                "{}() with OVER cannot have a FILTER: use CASE WHEN in its argument",
+                "{}() with both FILTER and OVER is not supported: use CASE WHEN in its argument",
                 fun.name()
             );
             return Err(Error::invalid(text).into());
         };
         *first = when(*filter, first.clone()).end()?;
+    }
+    // DataFusion takes an offset of NULL for 0.
+    if let ("lag" | "lead", [value, Expr::Literal(offset, _), ..]) = (fun.name(), &params.args[..])
+        && offset.is_null()
+    {
+        params.args = vec![when(lit(false), value.clone()).end()?];
     }
     if let WindowFunctionDefinition::WindowUDF(function) = &mut fun
         && params.null_treatment == Some(NullTreatment::IgnoreNulls)
@@ -137,6 +131,41 @@ impl WindowUDFImpl for Fixed {
             false,
             ignores_nulls,
         );
-        self.inner.partition_evaluator_factory(call)
+        let looks_far_ahead = rows_ahead(self.inner.name(), call.input_exprs()) > Some(1);
+        let evaluator = self.inner.partition_evaluator_factory(call)?;
+        if ignores_nulls && looks_far_ahead {
+            return Ok(Box::new(WholePartition(evaluator)));
+        }
+        Ok(evaluator)
+    }
+}
+
+/// The offset of `lead`, or the negated one of `lag`.
+fn rows_ahead(function: &str, arguments: &[Arc<dyn PhysicalExpr>]) -> Option<i64> {
+    let offset = arguments.get(1)?.downcast_ref::<Literal>()?.value();
+    let offset = i64::try_from(offset.cast_to(&DataType::Int64).ok()?).ok()?;
+    match function {
+        "lead" => Some(offset),
+        "lag" => offset.checked_neg(),
+        _ => None,
+    }
+}
+
+/// Makes DataFusion compute a partition at once. Row by row, it loses count of the values ahead that are not NULL.
+#[derive(Debug)]
+struct WholePartition(Box<dyn PartitionEvaluator>);
+
+impl PartitionEvaluator for WholePartition {
+    fn evaluate_all(&mut self, values: &[ArrayRef], rows: usize) -> Result<ArrayRef> {
+        self.0.evaluate_all(values, rows)
+    }
+
+    /// The plans of an older release go row by row.
+    fn evaluate(&mut self, values: &[ArrayRef], range: &Range<usize>) -> Result<ScalarValue> {
+        self.0.evaluate(values, range)
+    }
+
+    fn get_range(&self, row: usize, rows: usize) -> Result<Range<usize>> {
+        self.0.get_range(row, rows)
     }
 }

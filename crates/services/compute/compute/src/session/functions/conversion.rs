@@ -1,4 +1,4 @@
-//! Casts. Those of times go by the session's zone, and all others are Arrow's.
+//! Casts. Those of times go by the session's zone, those to integers round, and all others are Arrow's.
 
 use std::sync::Arc;
 
@@ -92,8 +92,22 @@ fn converted(call: &Call, is_lenient: bool) -> Result<ArrayRef> {
                 .collect();
             if is_lenient { Ok(cast(&digits, to)?) } else { strictly(&digits, to) }
         }
-        (_, to) if is_lenient => Ok(cast(values, to)?),
-        (_, to) => strictly(values, to),
+        (_, to) => {
+            let values = if to.is_integer() { &rounded(values)? } else { values };
+            if is_lenient { Ok(cast(values, to)?) } else { strictly(values, to) }
+        }
+    }
+}
+
+/// Rounds numbers to whole ones, halves away from zero. Arrow's cast to an integer drops the fraction.
+fn rounded(values: &ArrayRef) -> Result<ArrayRef> {
+    match values.data_type() {
+        float if float.is_floating() => {
+            let floats = cast(values, &DataType::Float64)?;
+            Ok(Arc::new(floats.as_primitive::<Float64Type>().unary::<_, Float64Type>(f64::round)))
+        }
+        decimal if decimal.is_decimal() => strictly(values, &DataType::Decimal256(76, 0)),
+        _ => Ok(values.clone()),
     }
 }
 

@@ -17,7 +17,7 @@ use super::types::array_items;
 use super::{catalog_conditions, catalog_queries, columns, format, from_functions, recursion};
 use crate::error::Error;
 use crate::sql::series;
-use crate::sql::syntax::{cast, folded, parts_of, take};
+use crate::sql::syntax::{folded, parts_of, take};
 
 /// Functions, and the expression that each stands for. `$1` is the first argument, and `catalog.rs` has `pg_lookup`.
 const FUNCTIONS: [(&[&str], &str); 23] = [
@@ -203,9 +203,6 @@ impl VisitorMut for Rewriter<'_> {
                 } else if name == "format" {
                     let formatted = self.format(&arguments_of(&mut call.args));
                     *expression = formatted.map_or_else(Break, Continue)?;
-                } else if ["dense_rank", "ntile", "rank", "row_number"].contains(&&*name) {
-                    // DataFusion's are unsigned, and would reach the client as decimals.
-                    *expression = cast(take(expression), DataType::BigInt(None));
                 }
             }
             _ => {}
