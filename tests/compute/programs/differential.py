@@ -19,12 +19,13 @@ from typing import Any
 
 import psycopg
 
-from tests.compute.programs import random_queries, random_selects, random_tables
+from tests.compute.programs import random_functions, random_queries, random_selects, random_tables
 from tests.compute.programs.drawn import Query
 from tests.compute.programs.judges import Judges, Rows, Undecided, connect, difference, rows_of
 
 GENERATORS: dict[str, Callable[[random.Random], Query]] = {
     "expressions": random_queries.query,
+    "functions": random_functions.query,
     "selects": random_selects.query,
 }
 # The errors that docs/reference/sql.md lists: a result does not fit its type, or a construct is not supported.

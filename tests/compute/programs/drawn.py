@@ -5,6 +5,9 @@ import dataclasses
 # In place of a judge's text: the judge gets the text that Synod gets.
 SAME = ""
 
+# A call, or Synod's call and one that means the same for a judge.
+Template = str | tuple[str, str]
+
 
 @dataclasses.dataclass(frozen=True)
 class Query:
