@@ -6,6 +6,6 @@ mod last_answers;
 pub(crate) mod leader_term;
 pub(crate) mod leadership;
 pub(crate) mod poll_only;
-mod recovery;
+pub(crate) mod recovery;
 pub(crate) mod results;
 pub(crate) mod wake;

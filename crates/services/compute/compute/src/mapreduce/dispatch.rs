@@ -25,6 +25,7 @@ use super::work::Shared;
 use super::{records, shuffle};
 use crate::limits::{PROGRESS_INTERVAL, REQUEST_RETRY_DELAY};
 use crate::scheduler::job::ProgressSender;
+use crate::scheduler::recovery::is_crash_loop;
 use crate::wire::Progress;
 
 /// Completes the ledger of one attempt of a job.
@@ -95,6 +96,8 @@ impl<'a> Dispatcher<'a> {
         match ended {
             Ok(report) => self.add(report),
             Err(error) if error.code() != Code::Unavailable => return Err(error),
+            // The attempts of a job are limited, and so then are the crashes.
+            Err(error) if is_crash_loop(&error) => return Err(error),
             // One loss interrupts many tasks. The survey since this one started has probably found the cause.
             Err(_) if surveys < self.surveys => {}
             Err(error) => {

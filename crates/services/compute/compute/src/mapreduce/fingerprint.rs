@@ -1,7 +1,8 @@
 //! Fingerprints: hashes of everything that a task is given. Pure.
 //!
 //! Each attempt of a job resolves its inputs again, and reuses a result only if that has the fingerprint of a task that the attempt
-//! would run. So an input that is replaced between two attempts contributes only its new version.
+//! would run. So an input that is replaced between two attempts contributes only its new version. A file on the nodes' disks
+//! has no version: its size and the time of its last change stand for one.
 
 use prost::Message;
 use ring::digest::{Context, SHA256};

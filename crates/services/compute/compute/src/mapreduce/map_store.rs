@@ -13,6 +13,8 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
+use rustix::io::Errno;
+
 use super::limits::{BLOCK_BYTES, BLOCK_OVERHEAD_BYTES};
 use super::map_file::{Extent, MapFile, MapFileWriter};
 use crate::wire::{Counter, MapOutput, MapOutputBlocks, ReadMapOutputsRequest};
@@ -164,8 +166,30 @@ impl PartReader {
     }
 }
 
+/// Whether an error says nothing about the file, but only that the node is short of something.
+fn is_transient(error: &io::Error) -> bool {
+    let shortages = [Errno::MFILE, Errno::NFILE, Errno::NOMEM];
+    Errno::from_io_error(error).is_some_and(|number| shortages.contains(&number))
+}
+
 fn discard(path: &Path, error: &io::Error) {
-    if fs::remove_file(path).is_ok() {
+    if !is_transient(error) && fs::remove_file(path).is_ok() {
         tracing::warn!(path = %path.display(), %error, "cannot read a map output; its task runs again");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_output_survives_a_lack_of_file_descriptors_but_not_an_error_of_the_disk() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("output");
+        fs::write(&path, "lines").unwrap();
+        discard(&path, &Errno::MFILE.into());
+        assert!(path.exists());
+        discard(&path, &Errno::IO.into());
+        assert!(!path.exists());
     }
 }

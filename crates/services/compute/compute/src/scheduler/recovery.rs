@@ -28,6 +28,13 @@ use crate::limits::TASK_ATTEMPTS_MAX;
 /// The stages of a job, by their ids.
 type Stages = HashMap<usize, ExecutionStage>;
 
+const CRASH_LOOP: &str = "a task of the job has lost one node after another";
+
+/// Whether a job has ended because one of its tasks seems to crash the nodes that run it.
+pub(crate) fn is_crash_loop(error: &Status) -> bool {
+    error.message() == CRASH_LOOP
+}
+
 /// Fails with `Unavailable` if the job must be restarted.
 pub(super) fn check(stages: &Stages) -> Result<(), Status> {
     for (id, stage) in stages {
@@ -38,7 +45,7 @@ pub(super) fn check(stages: &Stages) -> Result<(), Status> {
         }
         // Ballista would repeat for ever a task that crashes its nodes.
         if most_losses(stage.task_infos().unwrap_or_default()) >= TASK_ATTEMPTS_MAX {
-            return Err(Status::unavailable("a task of the job has lost one node after another"));
+            return Err(Status::unavailable(CRASH_LOOP));
         }
     }
     Ok(())
@@ -146,7 +153,7 @@ mod tests {
     #[test]
     fn a_task_is_not_lost_for_ever() {
         assert!(check(&chain([0, 0, 0], TASK_ATTEMPTS_MAX - 1)).is_ok());
-        assert!(check(&chain([0, 0, 0], TASK_ATTEMPTS_MAX)).is_err());
+        assert!(is_crash_loop(&check(&chain([0, 0, 0], TASK_ATTEMPTS_MAX)).unwrap_err()));
     }
 
     #[test]

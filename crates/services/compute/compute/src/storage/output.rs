@@ -141,7 +141,10 @@ impl Output {
             let page = files.list(node, request.clone()).await?;
             for listed in page.results {
                 listed.name().clone_into(&mut request.after);
-                if let Listed::Key(key, object) = listed {
+                // Users can write beside the directories of runs, but not into them.
+                if let Listed::Key(key, object) = listed
+                    && run_directory(&key).is_some()
+                {
                     found.push((url_of(path.bucket(), &key), object.size));
                 }
             }
