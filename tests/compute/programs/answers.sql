@@ -112,3 +112,7 @@ SELECT u.id, l.other FROM u LEFT JOIN LATERAL (SELECT t.id AS other FROM t WHERE
 SELECT id, v FROM u, unnest(ARRAY[u.a, u.x]) l (v)
 -- Which nine rows the limit returns is open, but the subquery must see the same nine.
 SELECT count(*) FROM (SELECT id FROM t ORDER BY g LIMIT 9) s WHERE (SELECT max(id) FROM t WHERE t.id <= s.id) = s.id
+
+-- Stages whose tasks differ in their sources, or get sorted rows from an earlier stage.
+SELECT t.id FROM t JOIN u ON t.x > u.x + 150 ORDER BY (SELECT count(*) FROM u), t.id, u.id LIMIT 2
+SELECT id FROM t EXCEPT ALL (SELECT id FROM u WHERE a > 2 ORDER BY id LIMIT 1)

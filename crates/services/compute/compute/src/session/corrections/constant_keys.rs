@@ -8,6 +8,7 @@ use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::error::Result;
 use datafusion::physical_expr::{LexOrdering, PhysicalSortExpr};
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
+use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec};
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
@@ -37,6 +38,14 @@ impl PhysicalOptimizerRule for SortByConstantKeys {
     }
 }
 
+/// Whether rows are sorted only because one sorted partition was divided. The stage that reads them does not know that.
+fn has_order_of_earlier_stage(rows: &Arc<dyn ExecutionPlan>) -> bool {
+    if rows.is::<SortExec>() || rows.output_ordering().is_none() {
+        return false;
+    }
+    rows.is::<RepartitionExec>() || rows.children().into_iter().any(has_order_of_earlier_stage)
+}
+
 fn sorted_input(node: &dyn ExecutionPlan) -> Option<Arc<dyn ExecutionPlan>> {
     let bounded =
         node.downcast_ref::<BoundedWindowAggExec>().map(|it| (it.window_expr(), it.input()));
@@ -48,7 +57,8 @@ fn sorted_input(node: &dyn ExecutionPlan) -> Option<Arc<dyn ExecutionPlan>> {
         (Vec::from_iter(input.output_ordering().into_iter().flatten()), |key: &_| {
             known.is_expr_constant(key).is_some()
         });
-    if keys.iter().all(|key| sorted.iter().any(|it| it.expr.eq(key))) {
+    let has_all_keys = keys.iter().all(|key| sorted.iter().any(|by| by.expr.eq(key)));
+    if has_all_keys && !has_order_of_earlier_stage(input) {
         return None;
     }
     let mut order = Vec::from_iter(

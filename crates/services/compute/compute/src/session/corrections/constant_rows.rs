@@ -5,7 +5,8 @@
 
 use std::sync::Arc;
 
-use datafusion::arrow::array::{RecordBatch, RecordBatchOptions};
+use datafusion::arrow::array::{RecordBatch, RecordBatchOptions, new_null_array};
+use datafusion::arrow::datatypes::Schema;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::datasource::memory::MemorySourceConfig;
@@ -39,13 +40,22 @@ impl PhysicalOptimizerRule for ConstantRowsInMemory {
 }
 
 fn in_memory(node: Plan) -> Result<Transformed<Plan>> {
-    let batches = if node.is::<EmptyExec>() {
-        Vec::new()
-    } else if node.is::<PlaceholderRowExec>() && node.schema().fields().is_empty() {
-        let one_row = RecordBatchOptions::new().with_row_count(Some(1));
-        vec![RecordBatch::try_new_with_options(node.schema(), Vec::new(), &one_row)?]
+    let source = if node.is::<EmptyExec>() {
+        MemorySourceConfig::try_new_exec(&[Vec::new()], node.schema(), None)?
+    } else if node.is::<PlaceholderRowExec>() {
+        let row = row_of_nulls(&node.schema())?;
+        MemorySourceConfig::try_new_exec(&[vec![row.clone()]], row.schema(), None)?
     } else {
         return Ok(Transformed::no(node));
     };
-    Ok(Transformed::yes(MemorySourceConfig::try_new_exec(&[batches], node.schema(), None)?))
+    Ok(Transformed::yes(source))
+}
+
+/// Only constants are computed from this row, so nothing reads its columns.
+fn row_of_nulls(schema: &Schema) -> Result<RecordBatch> {
+    let fields = schema.fields().iter().map(|field| field.as_ref().clone().with_nullable(true));
+    let schema = Arc::new(Schema::new(Vec::from_iter(fields)));
+    let nulls = schema.fields().iter().map(|field| new_null_array(field.data_type(), 1)).collect();
+    let one_row = RecordBatchOptions::new().with_row_count(Some(1));
+    Ok(RecordBatch::try_new_with_options(schema, nulls, &one_row)?)
 }
