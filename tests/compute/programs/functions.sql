@@ -4,6 +4,8 @@
 -- A quotient of extract() has a fraction, also behind a subquery or an aggregate, but not behind a cast.
 SELECT id, ceil(extract(month FROM DATE '2025-01-01' + id) / 3)::int AS v FROM t
 SELECT ceil(m / 3)::int AS q, count(*) FROM (SELECT extract(month FROM DATE '2025-01-01' + id) AS m FROM t) s GROUP BY 1
+SELECT id FROM (SELECT id, extract(month FROM DATE '2025-01-01' + id) AS m FROM t) s WHERE EXISTS (SELECT 1 FROM t WHERE t.id = s.id AND t.a < s.m / 5)
+SELECT id FROM (SELECT id, extract(month FROM DATE '2025-01-01' + id) / 5 AS m FROM t) s WHERE EXISTS (SELECT 1 FROM t WHERE t.id = s.id AND t.a < s.m)
 SELECT g, ceil(max(extract(day FROM DATE '2025-01-01' + a)) / 7)::int AS v FROM t GROUP BY g
 SELECT extract(year FROM DATE '2025-01-01' + id) AS y, extract(month FROM DATE '2025-01-01' + id) % 2 AS m FROM t
 SELECT id, extract(microseconds FROM INTERVAL '1500 milliseconds' * a) AS v FROM t

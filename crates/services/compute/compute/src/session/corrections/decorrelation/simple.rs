@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
+use datafusion::common::Column;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::error::Result;
 use datafusion::logical_expr::utils::split_conjunction;
@@ -11,6 +12,7 @@ use datafusion::logical_expr::{
     BinaryExpr, Distinct, Expr, FetchType, Filter, LogicalPlan, Operator, SkipType, lit,
 };
 
+use super::super::numeric_origin::is_numeric_in_postgres;
 use super::super::plans::{self, Names, has_part, unaliased};
 use super::super::with_final_types;
 use super::{Context, has_subquery, is_in, outer_columns};
@@ -153,11 +155,24 @@ fn is_simple_filter(context: &Context<'_>, filter: &Filter, outer: &LogicalPlan)
             }
             _ => false,
         };
-        if has_part(&filter.predicate, is_stale) {
+        if has_part(&filter.predicate, is_stale) || may_divide_extract(filter, column, outer)? {
             return Ok(false);
         }
     }
     Ok(true)
+}
+
+/// Whether a condition may divide an outer column that comes from `extract`. Only in a join does that quotient get its fraction.
+fn may_divide_extract(filter: &Filter, column: Column, outer: &LogicalPlan) -> Result<bool> {
+    let is_outer_division = |part: &Expr| {
+        matches!(part, Expr::BinaryExpr(BinaryExpr { op: Operator::Divide, .. }))
+            && part.contains_outer()
+    };
+    if !has_part(&filter.predicate, is_outer_division) {
+        return Ok(false);
+    }
+    let value = Expr::Column(column);
+    is_numeric_in_postgres(&value, &plans::project(outer.clone(), vec![value.clone()])?)
 }
 
 /// The parts of a condition that use outer columns.
