@@ -57,6 +57,12 @@ def test_frames_across_batches(run: Run) -> None:
         assert sql(cluster, f"SET datafusion.execution.batch_size = 3; {query}") == [["20", "20"]]
 
 
+def test_text_in_a_dictionary(run: Run) -> None:
+    """It can be joined with a number, like other text."""
+    with run.cluster(size=1) as cluster:
+        assert sql(cluster, "SELECT arrow_cast('a', 'Dictionary(Int32, Utf8)') || 1") == [["a1"]]
+
+
 def test_refused_calls(run: Run) -> None:
     """The calls that the manual lists as refused fail with their names."""
     refused = {

@@ -7,6 +7,7 @@ mod aggregates;
 mod broadcast_join;
 mod calls;
 mod common_type;
+mod concatenation;
 mod constant_keys;
 mod constant_rows;
 mod decorrelation;
@@ -72,6 +73,7 @@ pub(super) fn build(mut builder: SessionStateBuilder) -> Result<SessionState> {
         .with_physical_optimizer_rule(Arc::new(constant_rows::ConstantRowsInMemory))
         .build();
     state.register_expr_planner(Arc::new(times::Planner))?;
+    state.register_expr_planner(Arc::new(concatenation::Planner))?;
     state.register_udf(Arc::new(times::AtZone::new().into()))?;
     window::register(&mut state)?;
     super::functions::register(&mut state)?;
