@@ -23,6 +23,7 @@ QUERIES, SEEDS = 30_000, 30
 FILE_TABLES = ("t", "many", "single", "vacant", "sheet")
 
 
+@pytest.mark.release
 @pytest.mark.scale(0.01)
 @pytest.mark.timeout(1200)
 def test_random(run: Run) -> None:

@@ -116,3 +116,4 @@ SELECT count(*) FROM (SELECT id FROM t ORDER BY g LIMIT 9) s WHERE (SELECT max(i
 -- Stages whose tasks differ in their sources, or get sorted rows from an earlier stage.
 SELECT t.id FROM t JOIN u ON t.x > u.x + 150 ORDER BY (SELECT count(*) FROM u), t.id, u.id LIMIT 2
 SELECT id FROM t EXCEPT ALL (SELECT id FROM u WHERE a > 2 ORDER BY id LIMIT 1)
+SELECT id, x AS v, x AS w FROM u UNION ALL SELECT max(x), max(x), greatest(max(x), 9) FROM t ORDER BY 1 DESC, 3, 2

@@ -28,6 +28,7 @@ mod patterns;
 mod plans;
 mod pushdown;
 mod range_frame;
+mod required_order;
 mod rewriter;
 mod set_operation;
 mod similar_to;
@@ -62,6 +63,9 @@ pub(super) fn build(mut builder: SessionStateBuilder) -> Result<SessionState> {
     let physical = builder.physical_optimizers().get_or_insert_default();
     pushdown::confine(physical);
     physical.rules.insert(0, Arc::new(known_properties::ForgetProperties));
+    let check = physical.rules.iter().position(|rule| rule.name() == "SanityCheckPlan");
+    let check = check.expect("DataFusion checks each plan");
+    physical.rules.insert(check, Arc::new(required_order::SortWhereRequired));
     builder.expr_planners().get_or_insert_default().insert(0, Arc::new(whole_rows::Planner));
     let mut state = builder
         .with_optimizer_rules(optimizer::rules())
