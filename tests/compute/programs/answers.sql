@@ -110,6 +110,10 @@ SELECT u.id, l.* FROM u, LATERAL (SELECT count(*) AS n, 1 AS one FROM t WHERE t.
 SELECT u.id, l.g FROM u, LATERAL (SELECT DISTINCT g FROM t WHERE t.x > u.x + 150) l
 SELECT u.id, l.other FROM u LEFT JOIN LATERAL (SELECT t.id AS other FROM t WHERE t.a = u.a ORDER BY t.id DESC LIMIT 2) l ON true
 SELECT id, v FROM u, unnest(ARRAY[u.a, u.x]) l (v)
+SELECT id FROM u WHERE (SELECT count(x) IS NOT NULL FROM t WHERE t.id = u.id * 100)
+SELECT id, v FROM u CROSS JOIN LATERAL unnest(ARRAY[u.a, u.x]) l (v)
+SELECT count(*) FROM (SELECT DISTINCT ON (1) g FROM t) d
+SELECT DISTINCT ON (1) a + 1 AS b, id FROM t ORDER BY 1, id
 -- Which nine rows the limit returns is open, but the subquery must see the same nine.
 SELECT count(*) FROM (SELECT id FROM t ORDER BY g LIMIT 9) s WHERE (SELECT max(id) FROM t WHERE t.id <= s.id) = s.id
 

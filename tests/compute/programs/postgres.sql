@@ -11,6 +11,7 @@ SELECT extract(second FROM TIME '09:00:01.5')::float8 AS a, date_part('second', 
 SELECT (rank() OVER (ORDER BY x) / 2)::text AS a, lag(x, NULL) OVER (ORDER BY x) AS b FROM generate_series(1::bigint, 3) x ORDER BY x
 SELECT '{a,"b c"}'::text[] AS a, 2 = ANY('{1,2}') AS b, 'a' = ANY('{}') AS c
 SELECT (SELECT x FROM generate_series(1::bigint, 2) x)
+SELECT tag FROM (SELECT ARRAY['a', 'b'] AS tags) p, unnest(p.tags) tag ORDER BY 1
 SELECT CASE WHEN x < 2 THEN (SELECT y FROM generate_series(1::bigint, 2) y WHERE y <= x) END AS a FROM generate_series(1::bigint, 2) x ORDER BY x
 SELECT (SELECT y FROM generate_series(1::bigint, 2) y WHERE y = x) FROM generate_series(2, 3) x ORDER BY x
 SELECT x::float8 AS a, x::real AS b FROM (VALUES ('0'), ('-0'), ('0.1'), ('1e6'), ('1e15'), ('0.0001'), ('1e-5'), ('NaN'), ('-Infinity')) AS v (x)

@@ -360,7 +360,7 @@ class Grammar:
         first, second = self.column(left.scope, INT), self.column(left.scope, INT)
         elements = self.chance.choice(["ARRAY[1, 2, NULL]", f"ARRAY[{first}, {second}]",
                                        f"CASE WHEN {first} > 1 THEN ARRAY[{second}] END"])
-        join = self.chance.choice(["CROSS JOIN {}", "LEFT JOIN {} ON true"])
+        join = self.chance.choice(["CROSS JOIN {}", "CROSS JOIN LATERAL {}", "LEFT JOIN {} ON true"])
         text = join.format(f"unnest({elements}) {alias} (v)")
         return Source(f"{left.text} {text}", left.scope.joined(self.scope_of(alias, {"v": INT}, scope)))
 

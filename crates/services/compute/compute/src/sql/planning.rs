@@ -28,13 +28,16 @@ enum Remedy {
     NamedCasts,
     /// DataFusion takes the type of a `CASE` from its first result, even if that is a literal without a type.
     TypedResultFirst,
+    /// In `FROM unnest(tags) tag`, the alias also names the column. DataFusion has a name of its own for that.
+    UnnestedNames,
 }
 
 /// Each remedy, with a part of the error that calls for it.
-const REMEDIES: [(Remedy, &str); 3] = [
+const REMEDIES: [(Remedy, &str); 4] = [
     (Remedy::UniqueKeys, "GROUP BY"),
     (Remedy::NamedCasts, "duplicate unqualified field name"),
     (Remedy::TypedResultFirst, "Utf8"),
+    (Remedy::UnnestedNames, "No field named"),
 ];
 
 pub(super) async fn plan(
@@ -84,6 +87,9 @@ async fn plan_once(
     }
     if remedies.contains(&Remedy::TypedResultFirst) {
         syntax::put_typed_results_first(&mut statement);
+    }
+    if remedies.contains(&Remedy::UnnestedNames) {
+        syntax::name_unnested_columns(&mut statement);
     }
     state.statement_to_plan(statement).await
 }

@@ -22,6 +22,7 @@ use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::parser::Parser;
 
 pub(super) use self::case_results::put_typed_results_first;
+pub(super) use self::clauses::name_unnested_columns;
 pub(super) use self::merged_columns::UnqualifiedNames;
 pub(super) use self::sort_keys::with_selected_sort_keys;
 use crate::error::Error;
@@ -63,6 +64,7 @@ impl VisitorMut for Corrector {
     }
 
     fn post_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<Error> {
+        clauses::plain_unnest(factor);
         clauses::add_ordinality(factor);
         ControlFlow::Continue(())
     }
@@ -149,6 +151,7 @@ impl VisitorMut for Corrector {
 fn correct_select(select: &mut Select, is_subquery: bool) -> Result<(), Error> {
     windows::spell_out(&select.named_window.clone(), select)?;
     clauses::correct_grouping(select)?;
+    clauses::resolve_distinct_positions(select)?;
     using::correct(select)?;
     if is_subquery {
         using::qualify_keys(select);

@@ -3,6 +3,7 @@
 use std::mem::take;
 
 use datafusion::arrow::datatypes::DataType;
+use datafusion::common::ScalarValue;
 use datafusion::error::Result;
 use datafusion::functions::expr_fn::{character_length, coalesce, encode};
 use datafusion::functions_nested::expr_fn::{
@@ -129,7 +130,17 @@ impl Rewriter<'_> {
                 matches!(array, Expr::ScalarFunction(call) if call.name() == "array_compact");
             self.type_of(array).is_nested() && !is_corrected
         };
+        let is_untyped_null = |array: &Expr| {
+            matches!(array, Expr::Column(_) | Expr::Literal(..)) && self.type_of(array).is_null()
+        };
         let replacement = match (call.func.name(), &mut call.args[..]) {
+            // DataFusion refuses a NULL without a type here. `x = ANY (array)` calls both.
+            ("array_position", [array, ..]) if is_untyped_null(array) => {
+                lit(ScalarValue::UInt64(None))
+            }
+            ("array_empty" | "empty", [array]) if is_untyped_null(array) => {
+                lit(ScalarValue::Boolean(None))
+            }
             // DataFusion's change only the first occurrence.
             ("array_replace", [array, old, new]) => {
                 array_replace_all(take(array), take(old), take(new))

@@ -1,10 +1,16 @@
 //! Clauses that the parser accepts, and DataFusion ignores or refuses.
 
+use std::convert::Infallible;
+use std::ops::ControlFlow;
+
+use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, Expr, GroupByExpr, GroupByWithModifier, Select, TableFactor,
+    BinaryOperator, Distinct, Expr, FunctionArg, FunctionArgExpr, GroupByExpr, GroupByWithModifier,
+    Select, SelectItem, TableAliasColumnDef, TableFactor, Value, ValueWithSpan, VisitMut,
+    VisitorMut,
 };
 
-use super::{binary, call, number};
+use super::{binary, call, number, parts_of, standard};
 use crate::error::Error;
 
 pub(super) fn correct_grouping(select: &mut Select) -> Result<(), Error> {
@@ -33,6 +39,80 @@ pub(super) fn correct_grouping(select: &mut Select) -> Result<(), Error> {
 
 fn unsupported_modifier() -> Error {
     Error::invalid("this modifier of GROUP BY is not supported: write GROUP BY GROUPING SETS (...)")
+}
+
+/// A number in `DISTINCT ON` is a position in the select list, as in `ORDER BY`. DataFusion takes it for a constant.
+pub(super) fn resolve_distinct_positions(select: &mut Select) -> Result<(), Error> {
+    let Some(Distinct::On(keys)) = &mut select.distinct else { return Ok(()) };
+    for key in keys {
+        let Expr::Value(ValueWithSpan { value: Value::Number(digits, _), .. }) = key else {
+            continue;
+        };
+        let items =
+            digits.parse().ok().and_then(|position: usize| select.projection.get(..position));
+        let values: Option<Vec<_>> =
+            items.and_then(|items| items.iter().map(reference_to).collect());
+        *key = values.and_then(|mut values| values.pop()).ok_or_else(|| {
+            Error::invalid(format!(
+                "DISTINCT ON ({digits}) is not supported unless the select list has that position before any *: name the column"
+            ))
+        })?;
+    }
+    Ok(())
+}
+
+/// How another clause names an item of the select list. `None` for a `*`.
+fn reference_to(item: &SelectItem) -> Option<Expr> {
+    match item {
+        SelectItem::ExprWithAlias { alias, .. } => Some(Expr::Identifier(alias.clone())),
+        SelectItem::UnnamedExpr(value) => Some(value.clone()),
+        _ => None,
+    }
+}
+
+/// Removes the word from `LATERAL unnest(...)`, which DataFusion takes for a call of an unknown function. `unnest` is always lateral.
+pub(super) fn plain_unnest(factor: &mut TableFactor) {
+    let TableFactor::Function { name, args, with_ordinality, alias, .. } = factor else { return };
+    let array = |argument: &FunctionArg| match argument {
+        FunctionArg::Unnamed(FunctionArgExpr::Expr(array)) => Some(array.clone()),
+        _ => None,
+    };
+    if parts_of(name) == ["unnest"]
+        && let Some(array_exprs) = args.iter().map(array).collect()
+    {
+        *factor = TableFactor::UNNEST {
+            alias: alias.take(),
+            array_exprs,
+            with_offset: false,
+            with_offset_alias: None,
+            with_ordinality: *with_ordinality,
+        };
+    }
+}
+
+/// Gives the column of each `unnest(array) AS name` that name, as PostgreSQL does.
+pub(in crate::sql) fn name_unnested_columns(statement: &mut Statement) {
+    struct Namer;
+
+    impl VisitorMut for Namer {
+        type Break = Infallible;
+
+        fn post_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<Infallible> {
+            if let TableFactor::UNNEST { alias: Some(alias), array_exprs, .. } = factor
+                && alias.columns.is_empty()
+                && array_exprs.len() == 1
+            {
+                alias
+                    .columns
+                    .push(TableAliasColumnDef { name: alias.name.clone(), data_type: None });
+            }
+            ControlFlow::Continue(())
+        }
+    }
+
+    if let Some(statement) = standard(statement) {
+        let ControlFlow::Continue(()) = statement.visit(&mut Namer);
+    }
 }
 
 /// Adds the column of `WITH ORDINALITY` to a function in `FROM`, such as `generate_series`.

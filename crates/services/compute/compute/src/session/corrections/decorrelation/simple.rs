@@ -9,7 +9,7 @@ use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::error::Result;
 use datafusion::logical_expr::utils::split_conjunction;
 use datafusion::logical_expr::{
-    BinaryExpr, Distinct, Expr, FetchType, Filter, LogicalPlan, Operator, SkipType, lit,
+    Aggregate, BinaryExpr, Distinct, Expr, FetchType, Filter, LogicalPlan, Operator, SkipType, lit,
 };
 
 use super::super::numeric_origin::is_numeric_in_postgres;
@@ -105,6 +105,10 @@ fn is_simple_total(
         return Ok(true);
     }
     let LogicalPlan::Filter(filter) = aggregate.input.as_ref() else { return Ok(false) };
+    // DataFusion computes the value for outer rows without a match only if an aggregate is left in it after simplification.
+    if unaliased(value).try_as_col().is_none() && !is_null_without_rows(value, aggregate)? {
+        return Ok(false);
+    }
     if aggregate.aggr_expr.iter().any(Expr::contains_outer)
         || !is_simple_filter(context, filter, outer)?
     {
@@ -128,6 +132,22 @@ fn is_simple_total(
         }
     }
     Ok(true)
+}
+
+/// Whether a value is arithmetic on aggregates that are NULL if there are no rows, as `0.2 * avg(x)` is.
+fn is_null_without_rows(value: &Expr, aggregate: &Aggregate) -> Result<bool> {
+    let ignores_null = |part: &Expr| match part {
+        Expr::BinaryExpr(BinaryExpr { op, .. }) => !op.is_numerical_operators(),
+        Expr::Alias(_) | Expr::Cast(_) | Expr::Column(_) | Expr::Literal(..) => false,
+        _ => true,
+    };
+    for (call, field) in aggregate.aggr_expr.iter().zip(aggregate.schema.fields()) {
+        let Expr::AggregateFunction(call) = unaliased(call) else { return Ok(false) };
+        if !call.func.default_value(field.data_type())?.is_null() {
+            return Ok(false);
+        }
+    }
+    Ok(!has_part(value, ignores_null))
 }
 
 fn is_simple_filter(context: &Context<'_>, filter: &Filter, outer: &LogicalPlan) -> Result<bool> {
