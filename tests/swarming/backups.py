@@ -51,17 +51,21 @@ def make(world: World, *words: str) -> tuple[Any, Period]:
     return made
 
 
-def described(world: World, source: list[str], name: str, period: Period, *more: str) -> Backup:
+def described(world: World, source: list[str], printed: Any, period: Period, *more: str) -> Backup:
+    """`printed` is the output of the command that has made the backup."""
+    name = printed["backup"]
     listed = {it["backup"]: it for it in world.admin.run("backup", "list", *source)}
     require(name in listed, f"backup {name} was reported as done, and only {list(listed)[-3:]} exist", Promise.BACKUP)
     world.timeline.note(f"backup in {period}: {listed[name]}")
-    return Backup([*source, f"--backup={name}", *more], period, listed[name].get("one_moment", True))
+    # The list of a store lacks this field, and `backup run` has it. Release 0.4 has it nowhere.
+    is_one_moment = listed[name].get("one_moment", printed.get("one_moment", True))
+    return Backup([*source, f"--backup={name}", *more], period, is_one_moment)
 
 
 def to_store(world: World) -> Backup:
     schedule(world)
     printed, period = make(world, "run")
-    return described(world, world.store.store.words(), printed["backup"], period)
+    return described(world, world.store.store.words(), printed, period)
 
 
 def to_directory(world: World) -> Backup:
@@ -72,7 +76,7 @@ def to_directory(world: World) -> Backup:
         secret = world.scratch / f"{printed['backup']}.{KEY_SECRET_FILE}"
         world.admin.run("user", "key", "export-secret", str(secret))
         more.append(f"--key-secret-file={secret}")
-    return described(world, [directory], printed["backup"], period, *more)
+    return described(world, [directory], printed, period, *more)
 
 
 def to_anywhere(world: World, chance: random.Random) -> Backup:
