@@ -33,6 +33,8 @@ REFUSALS = ("22003", "22008", "0A000")
 REFUSED_SHARE_MAX = 0.05
 # A change of the zone takes as long as a small query.
 QUERIES_PER_ZONE = 50
+# By default, each of the tables fits into one batch, which would hide what goes wrong between two.
+BATCH_ROWS = (8192, 5)
 # Ends a query that hangs.
 HANG_SECONDS = 30
 
@@ -40,10 +42,11 @@ HANG_SECONDS = 30
 class Comparison:
     """Asks Synod in both ways, and counts the outcomes."""
 
-    def __init__(self, synod_url: str, shows_refusals: bool) -> None:
+    def __init__(self, synod_url: str, batch_rows: int, shows_refusals: bool) -> None:
         self.ways = {"in one task": connect(synod_url), "in stages": connect(synod_url)}
         for connection in self.ways.values():
             connection.execute(f"SET statement_timeout = '{HANG_SECONDS}s'")
+        self.ways["in one task"].execute(f"SET datafusion.execution.batch_size = {batch_rows}")
         self.ways["in stages"].execute("SET datafusion.execution.target_partitions = 3")
         self.shows_refusals = shows_refusals
         self.outcomes = collections.Counter[str]()
@@ -79,7 +82,7 @@ def verdict(connection: Any, query: Query, zone: str, expected: Rows) -> tuple[s
 def compare(options: argparse.Namespace) -> bool:
     """Returns whether no answer is wrong, and few queries are refused."""
     judges = Judges(options.seed, options.postgres_url, random_selects.views(options.seed))
-    comparison = Comparison(options.synod_url, options.show_refusals)
+    comparison = Comparison(options.synod_url, BATCH_ROWS[options.seed % len(BATCH_ROWS)], options.show_refusals)
     generators = list(GENERATORS)
     undecided = collections.Counter[str]()
     for number in options.only or itertools.count():
