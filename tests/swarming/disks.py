@@ -9,6 +9,7 @@ import struct
 import subprocess
 from collections.abc import Iterator
 
+from tests.harness.checks import wait_for
 from tests.harness.s3 import GIB
 
 DISK_BYTES = 2 * GIB
@@ -74,7 +75,11 @@ class Disk:
             os.close(descriptor)
 
     def remount(self) -> None:
-        run("umount", self.directory)
+        def is_unmounted() -> bool:
+            return subprocess.run(["umount", self.directory], capture_output=True).returncode == 0
+
+        # The programs of a killed node's tasks use their directories until they next read or write.
+        wait_for(f"{self.directory} is unmounted", is_unmounted)
         self.mount()
 
     @contextlib.contextmanager
