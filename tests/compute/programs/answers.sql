@@ -121,3 +121,8 @@ SELECT count(*) FROM (SELECT id FROM t ORDER BY g LIMIT 9) s WHERE (SELECT max(i
 SELECT t.id FROM t JOIN u ON t.x > u.x + 150 ORDER BY (SELECT count(*) FROM u), t.id, u.id LIMIT 2
 SELECT id FROM t EXCEPT ALL (SELECT id FROM u WHERE a > 2 ORDER BY id LIMIT 1)
 SELECT id, x AS v, x AS w FROM u UNION ALL SELECT max(x), max(x), greatest(max(x), 9) FROM t ORDER BY 1 DESC, 3, 2
+
+-- The limit of a subquery, in a stage whose rows are repartitioned.
+SELECT id, row_number() OVER (PARTITION BY id % 2 ORDER BY id) FROM (SELECT id FROM (SELECT * FROM t ORDER BY id) s WHERE x < 50 LIMIT 5) l
+SELECT id, rank() OVER (PARTITION BY id % 2 ORDER BY id) FROM (SELECT id FROM t WHERE x < 50 ORDER BY x, id LIMIT 5) l
+SELECT count(*) FROM (SELECT row_number() OVER (PARTITION BY g) AS n FROM (SELECT g FROM t WHERE x < 50 LIMIT 5) l) w WHERE n > 0

@@ -18,6 +18,7 @@ mod fractions;
 mod in_subquery;
 mod join_keys;
 mod known_properties;
+mod merged_limit;
 mod modifiers;
 mod nested_loop;
 mod nulls;
@@ -74,6 +75,7 @@ pub(super) fn build(mut builder: SessionStateBuilder) -> Result<SessionState> {
         .with_analyzer_rules(vec![Arc::new(Corrections)])
         .with_physical_optimizer_rule(Arc::new(nested_loop::OneProbeTask))
         .with_physical_optimizer_rule(Arc::new(constant_keys::SortByConstantKeys))
+        .with_physical_optimizer_rule(Arc::new(merged_limit::KeepMergedLimits))
         .with_physical_optimizer_rule(Arc::new(constant_rows::ConstantRowsInMemory))
         .build();
     state.register_expr_planner(Arc::new(times::Planner))?;
