@@ -35,8 +35,8 @@ REFUSED_SHARE_MAX = 0.05
 QUERIES_PER_ZONE = 50
 # By default, each of the tables fits into one batch, which would hide what goes wrong between two.
 BATCH_ROWS = (8192, 5)
-# Ends a query that hangs.
-HANG_SECONDS = 30
+# Ends a query that hangs. On a busy machine, an unoptimized build can need half a minute for thirty stages.
+HANG_SECONDS = 120
 
 
 class Comparison:
