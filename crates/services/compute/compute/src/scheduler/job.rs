@@ -48,7 +48,7 @@ pub(crate) trait ProgressSender: Sync {
     }
 }
 
-/// For a job whose progress nobody sees.
+/// Discards progress. A MapReduce task uses this, because its job reports the progress of all tasks.
 impl ProgressSender for () {
     async fn send_progress(&self, _: Progress) -> bool {
         true
