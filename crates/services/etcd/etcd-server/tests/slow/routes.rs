@@ -278,8 +278,8 @@ const ROUTES: &[Route] = &[
     ("v3electionpb.Election/Resign", &[("leader.name", "k"), ("leader.key", "k/7")], Both),
     ("v3lockpb.Lock/Lock", &[("name", "k"), ("lease", "7")], Both),
     ("v3lockpb.Lock/Unlock", &[("key", "k/7")], Write),
-    // Services that another crate adds to the port. Nodes offer `Partitions` and `Wake` only to each
-    // other.
+    // Services that another crate adds to the port. Nodes offer `Partitions`, `Shuffle` and `Wake` only
+    // to each other.
     ("synod.compute.v1.Compute/MapReduce", &[], Root),
     ("synod.compute.v1.Compute/Sql", &[], Login),
     ("synod.compute.v1.Jobs/Cancel", &[], Login),
@@ -288,6 +288,8 @@ const ROUTES: &[Route] = &[
     ("synod.compute.v1.Jobs/Wait", &[], Login),
     ("synod.compute.v1.Partitions/Batches", &[], Root),
     ("synod.compute.v1.Partitions/Offsets", &[], Root),
+    ("synod.compute.v1.Shuffle/List", &[], Root),
+    ("synod.compute.v1.Shuffle/Read", &[], Root),
     ("synod.compute.v1.Wake/Wait", &[], Root),
     // The last one, because everybody may do everything afterwards.
     ("etcdserverpb.Auth/AuthDisable", &[], Root),
