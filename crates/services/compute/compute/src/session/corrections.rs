@@ -6,6 +6,7 @@
 mod aggregates;
 mod broadcast_join;
 mod calls;
+mod colocation;
 mod common_type;
 mod concatenation;
 mod constant_keys;

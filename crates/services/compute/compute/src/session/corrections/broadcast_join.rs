@@ -25,6 +25,8 @@ use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::{Distribution, ExecutionPlan, ExecutionPlanProperties};
 use datafusion::physical_planner::{DefaultPhysicalPlanner, PhysicalPlanner};
 
+use super::colocation;
+
 /// Creates plans that stay correct when Ballista divides them into stages.
 #[derive(Debug)]
 pub(super) struct PlannerForStages;
@@ -40,8 +42,9 @@ impl QueryPlanner for PlannerForStages {
         let plan = planner.create_physical_plan(logical, session).await?;
         let options = session.config_options();
         let changes_join = plan.exists(|node| Ok(would_be_repartitioned(node, options)))?;
-        if !changes_join && !would_lose_partitions(&plan, options)? {
-            return Ok(plan);
+        let divided = stages(&plan, options);
+        if !changes_join && !loses_partitions(&divided)? {
+            return colocation::ensure(plan, &divided);
         }
         let state = session.as_any().downcast_ref::<SessionState>();
         let mut state = state.expect("only a `SessionState` has this planner").clone();
@@ -49,12 +52,13 @@ impl QueryPlanner for PlannerForStages {
         optimizer.hash_join_single_partition_threshold = 0;
         optimizer.hash_join_single_partition_threshold_rows = 0;
         let plan = planner.create_physical_plan(logical, &state).await?;
-        if would_lose_partitions(&plan, state.config_options())? {
+        let divided = stages(&plan, state.config_options());
+        if loses_partitions(&divided)? {
             return plan_err!(
                 "this query would lose rows in stages: run it after `SET datafusion.execution.target_partitions = 1`"
             );
         }
-        Ok(plan)
+        colocation::ensure(plan, &divided)
     }
 }
 
@@ -67,8 +71,8 @@ fn ignores_partitions(node: &Arc<dyn ExecutionPlan>) -> bool {
     })
 }
 
-fn would_lose_partitions(plan: &Arc<dyn ExecutionPlan>, options: &ConfigOptions) -> Result<bool> {
-    for stage in stages(plan, options) {
+fn loses_partitions(stages: &[Arc<dyn ExecutionPlan>]) -> Result<bool> {
+    for stage in stages {
         if stage.exists(|node| Ok(ignores_partitions(node)))? {
             return Ok(true);
         }

@@ -1,0 +1,61 @@
+//! After `WHERE a = b`, DataFusion takes rows that are partitioned by `a` for partitioned by `b`. That knowledge ends with the stage.
+//! Ballista then repartitions the rows within the next stage, where each task has only some partitions, and a join fails.
+//!
+//! In such a plan, this repartitions the input of each operator that needs equal keys in one partition. That begins a new stage.
+
+use std::sync::Arc;
+
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::error::Result;
+use datafusion::physical_plan::repartition::RepartitionExec;
+use datafusion::physical_plan::sorts::sort::SortExec;
+use datafusion::physical_plan::{
+    Distribution, ExecutionPlan, ExecutionPlanProperties, Partitioning,
+    replace_children_if_necessary,
+};
+
+type Plan = Arc<dyn ExecutionPlan>;
+
+/// Changes a plan only if Ballista repartitions within one of its stages. The plan's own repartitionings are their borders.
+pub(super) fn ensure(plan: Plan, stages: &[Plan]) -> Result<Plan> {
+    for stage in stages {
+        if stage.exists(|node| Ok(repartitions_by_hash(node)))? {
+            return with_all_inputs_partitioned(plan);
+        }
+    }
+    Ok(plan)
+}
+
+fn with_all_inputs_partitioned(plan: Plan) -> Result<Plan> {
+    let restored = plan.transform_up(|node| {
+        let required = node.input_distribution_requirements().into_per_child();
+        let mut inputs = Vec::new();
+        for (input, distribution) in node.children().into_iter().zip(required) {
+            inputs.push(partitioned(input.clone(), distribution)?);
+        }
+        replace_children_if_necessary(node, inputs).map(Transformed::yes)
+    });
+    restored.data()
+}
+
+fn partitioned(rows: Plan, required: Distribution) -> Result<Plan> {
+    let Distribution::KeyPartitioned(keys) = required else { return Ok(rows) };
+    let count = rows.output_partitioning().partition_count();
+    if count == 1 {
+        return Ok(rows);
+    }
+    let wanted = Partitioning::Hash(keys, count);
+    if repartitions_by_hash(&rows) && *rows.output_partitioning() == wanted {
+        return Ok(rows);
+    }
+    let order = rows.output_ordering().cloned();
+    let shuffled = Arc::new(RepartitionExec::try_new(rows, wanted)?);
+    Ok(match order {
+        Some(order) => Arc::new(SortExec::new(order, shuffled).with_preserve_partitioning(true)),
+        None => shuffled,
+    })
+}
+
+fn repartitions_by_hash(node: &Plan) -> bool {
+    node.is::<RepartitionExec>() && matches!(node.output_partitioning(), Partitioning::Hash(..))
+}
