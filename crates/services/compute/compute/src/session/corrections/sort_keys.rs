@@ -1,4 +1,4 @@
-//! DataFusion does not recognize its own sort by a key such as `abs(x) > 3`, because it fails to estimate the key's range, and
+//! DataFusion does not recognize its own sort by a key such as `abs(x) > 3` or `random()`, because it fails to estimate the key's range, and
 //! refuses the plan. This computes such keys first, and sorts by columns.
 //!
 //! It also runs a window backwards over rows that have the opposite order. That reverses the result of `array_agg`, and makes a
@@ -43,7 +43,7 @@ impl Rewriter<'_> {
         let name = |position: usize| format!("__sort_key_{position}");
         let mut keys = Vec::new();
         let node = change_keys(node, |key| {
-            if key.any_column_refs() && !matches!(key, Expr::Column(_)) {
+            if varies(key) && !matches!(key, Expr::Column(_)) {
                 // The calls of one window must have equal keys.
                 match keys.iter().position(|it| it == key) {
                     Some(known) => *key = ident(name(known)),
@@ -81,6 +81,11 @@ impl Rewriter<'_> {
     }
 }
 
+/// Whether a key can differ between rows.
+fn varies(key: &Expr) -> bool {
+    key.any_column_refs() || key.contains_outer() || key.is_volatile()
+}
+
 fn change_keys(mut node: LogicalPlan, mut change: impl FnMut(&mut Expr)) -> Result<LogicalPlan> {
     let calls = match &mut node {
         LogicalPlan::Window(it) => &mut it.window_expr[..],
@@ -96,6 +101,8 @@ fn change_keys(mut node: LogicalPlan, mut change: impl FnMut(&mut Expr)) -> Resu
         let changed = take(call).transform_down(|mut part| {
             match &mut part {
                 Expr::WindowFunction(call) => {
+                    // Ballista cannot partition rows that have no column left.
+                    call.params.partition_by.retain(varies);
                     call.params.partition_by.iter_mut().for_each(&mut change);
                     call.params.order_by.iter_mut().for_each(|it| change(&mut it.expr));
                 }
