@@ -45,16 +45,25 @@ pub(super) async fn plan(
     mut statement: Statement,
 ) -> Result<LogicalPlan, Error> {
     let unqualified = syntax::UnqualifiedNames::of(&mut statement);
-    let standard = match syntax::with_selected_sort_keys(&statement) {
-        Some(standard) => plan_with_remedies(state, standard).await.ok(),
-        None => None,
-    };
-    let plan = match standard {
-        Some(plan) => plan,
-        None => plan_with_remedies(state, statement).await.map_err(Error::of_planning)?,
-    };
+    let plan = plan_with_sort_keys(state, statement).await.map_err(Error::of_planning)?;
     unqualified.check(&plan)?;
     Ok(plan)
+}
+
+/// A name in an expression of `ORDER BY` means a column of the tables. It means an alias only if that reading fails.
+async fn plan_with_sort_keys(state: &SessionState, statement: Statement) -> Result<LogicalPlan> {
+    let Some(standard) = syntax::with_selected_sort_keys(&statement) else {
+        return plan_with_remedies(state, statement).await;
+    };
+    let first_error = match plan_with_remedies(state, standard).await {
+        Ok(plan) => return Ok(plan),
+        Err(error) => error,
+    };
+    match plan_with_remedies(state, statement).await {
+        // That is the defect which the first reading avoids, so the statement has another fault.
+        Err(error) if error.to_string().contains("which would be ambiguous") => Err(first_error),
+        planned => planned,
+    }
 }
 
 async fn plan_with_remedies(state: &SessionState, statement: Statement) -> Result<LogicalPlan> {
