@@ -39,3 +39,6 @@ SELECT id, lead(a, 2 IGNORE NULLS) OVER (ORDER BY id) AS v, lag(x, -3 IGNORE NUL
 SELECT id, bit_xor(a) OVER (ORDER BY id ROWS CURRENT ROW) AS v, string_agg(g, '') OVER (ORDER BY id ROWS 2 PRECEDING) AS w FROM t
 SELECT id, least(covar_pop(id, CASE id WHEN 0 THEN -1e30 ELSE id END) OVER (ORDER BY id ROWS 1 PRECEDING) * 4, 9)::int AS v FROM u
 SELECT id, count(*) OVER (ORDER BY (TIMESTAMP '2025-01-01' + INTERVAL '1 hour' * a)::time) AS v FROM t
+
+-- array_has() ignores the NULLs of an array, also of a constant one.
+SELECT id, array_has(array_reverse([NULL, 2]), a)::int, array_has([x, NULL, 3], a)::int, array_has(array_reverse([NULL::int]), a)::int FROM u

@@ -156,6 +156,14 @@ impl Rewriter<'_> {
                 *array = array_compact(take(array));
                 when(are_given, Expr::ScalarFunction(call.clone())).end()?
             }
+            // DataFusion makes an `IN` of a constant array, which is NULL where this is false.
+            ("array_has", [array, element])
+                if self.becomes_list(array) && needs_compacting(array) =>
+            {
+                let is_given = element.clone().is_not_null();
+                *array = array_compact(take(array));
+                when(is_given, Expr::ScalarFunction(call.clone())).end()?
+            }
             // DataFusion fails at a start outside of the array.
             ("array_position", [array, element, start]) if *start != lit(1_i64) => {
                 let start = choice(start.clone().lt(lit(1)), lit(1), take(start));
@@ -166,6 +174,18 @@ impl Rewriter<'_> {
             _ => return Ok(None),
         };
         Ok(Some(replacement))
+    }
+
+    /// Whether DataFusion may make a list with NULL of an array. Literals do not count: `= ANY ($1)` relies on their lists.
+    fn becomes_list(&self, array: &Expr) -> bool {
+        match array {
+            Expr::ScalarFunction(call) if call.name() == "make_array" => {
+                call.args.iter().any(|element| self.is_nullable(element))
+            }
+            Expr::Cast(cast) => self.becomes_list(&cast.expr),
+            Expr::Literal(..) | Expr::Placeholder(_) => false,
+            other => !other.any_column_refs(),
+        }
     }
 
     fn has_text(&self, values: &[Expr]) -> bool {
