@@ -32,6 +32,7 @@ mod syntax;
 mod table_functions;
 mod topic;
 mod topic_scan;
+mod view;
 
 use std::future::poll_fn;
 use std::pin::pin;

@@ -5,6 +5,7 @@
 //! - Every plan comes from [`Session::plan`], which refuses what would write or define on its own.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use datafusion::common::TableReference;
 use datafusion::common::tree_node::TreeNode;
@@ -27,6 +28,7 @@ use super::script::parse;
 use super::settings::is_harmless;
 use super::syntax;
 use super::table_functions::TableFunctions;
+use super::view::ViewWithFractions;
 use crate::error::Error;
 use crate::limits::CLUSTER_VERSION;
 use crate::scope::Scope;
@@ -217,12 +219,21 @@ impl Session {
     /// Plans a definition and puts it into the context, in place of another. Returns the definitions that it uses.
     pub(super) async fn build(&mut self, name: &str, create: &Create) -> Result<Names, Error> {
         let (mut plan, used) = self.plan_any(create.statement(name)).await?;
+        let mut with_fractions = None;
         if let LogicalPlan::Ddl(DdlStatement::CreateView(view)) = &mut plan {
             only_reads(&view.input)?;
-            view.input = self.with_final_types(view.input.as_ref().clone())?.into();
+            let typed = self.with_final_types(view.input.as_ref().clone())?;
+            with_fractions = ViewWithFractions::of(view, &typed);
+            view.input = typed.into();
         }
         self.unload(name)?;
-        self.context.execute_logical_plan(plan).await.map_err(Error::of_planning)?;
+        let registered = match with_fractions {
+            Some(view) => {
+                self.context.register_table(TableReference::bare(name), Arc::new(view)).map(drop)
+            }
+            None => self.context.execute_logical_plan(plan).await.map(drop),
+        };
+        registered.map_err(Error::of_planning)?;
         self.loaded.insert(name.to_owned(), used.clone());
         Ok(used)
     }
