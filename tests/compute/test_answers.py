@@ -66,6 +66,9 @@ def test_answers(run: Run) -> None:
         wrong = [line for lines in in_parallel(differences, queries, 2) for line in lines]
         expect(not wrong, "\n".join(map(str, wrong)))
         run.say(f"{len(queries)} queries")
+        seconds = "CREATE VIEW v AS SELECT extract(second FROM TIMESTAMP '2025-01-01 10:00:02.5') AS s; "
+        expect(sql(cluster, seconds + "SELECT s FROM v") == [["2.5"]], "a view's seconds lack their fraction")
+        expect(sql(cluster, "SELECT repeat('x', s) FROM v") == [["xx"]], "a view's seconds are no integer argument")
         table = f"'s3://{BUCKET}/t/'"
         expect(sql(cluster, "SELECT [1, 2], {'a': 1}") == [["[1, 2]", "{a: 1}"]], "CSV lacks lists or structs")
         expect_refusal(cluster, ["sql", f"SELECT count(*) FROM {table} TABLESAMPLE (1 PERCENT)"], "TABLESAMPLE")
@@ -117,7 +120,8 @@ def test_refusals(run: Run) -> None:
         "SELECT (SELECT max(o.x) FROM t LIMIT 1) FROM t o": "only an outer query's columns",
         "SELECT 1 FROM t o, LATERAL (SELECT x AS y FROM t WHERE x < o.x GROUP BY ROLLUP (x)) i": "ROLLUP",
         "SELECT 1 FROM t a FULL JOIN t b ON a.x IN (SELECT x FROM t WHERE x < b.x)": "both sides of an outer join",
-        "SELECT (SELECT count(*) FROM t WHERE x < o.y) FROM (SELECT random() AS y FROM t) o": "from run to run",
+        "SELECT (SELECT x FROM t WHERE x < o.y LIMIT 1) FROM (SELECT random() AS y FROM t) o": "from run to run",
+        "SELECT (SELECT x + 1 AS x FROM t i WHERE z ORDER BY i.x LIMIT 1) FROM t o": "named z",
         "SELECT (SELECT 1 FROM t o, (SELECT 1 FROM t WHERE x = o.x) i LIMIT 1) FROM t o": "different aliases",
         "SELECT count(o) FROM t o": "whole row",
         "SELECT x FROM t WHERE row_number() OVER () = 1": "window function",

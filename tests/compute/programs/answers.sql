@@ -126,3 +126,19 @@ SELECT id, x AS v, x AS w FROM u UNION ALL SELECT max(x), max(x), greatest(max(x
 SELECT id, row_number() OVER (PARTITION BY id % 2 ORDER BY id) FROM (SELECT id FROM (SELECT * FROM t ORDER BY id) s WHERE x < 50 LIMIT 5) l
 SELECT id, rank() OVER (PARTITION BY id % 2 ORDER BY id) FROM (SELECT id FROM t WHERE x < 50 ORDER BY x, id LIMIT 5) l
 SELECT count(*) FROM (SELECT row_number() OVER (PARTITION BY g) AS n FROM (SELECT g FROM t WHERE x < 50 LIMIT 5) l) w WHERE n > 0
+
+-- Outer rows that may differ from run to run are computed once.
+SELECT o.g, l.id, l.one FROM (SELECT g, avg(x::double) AS m FROM t GROUP BY g) o LEFT JOIN LATERAL (SELECT id, 1 AS one FROM u WHERE u.x > o.m + 80) l ON l.id > 3
+SELECT o.g, l.g FROM (SELECT g, avg(x::double) AS m FROM t GROUP BY g) o JOIN LATERAL (SELECT DISTINCT g FROM u WHERE u.x > o.m) l ON true
+SELECT g, (SELECT count(*) FROM u JOIN t ON u.id = t.id WHERE u.x + t.x > o.m) FROM (SELECT g, avg(x::double) AS m FROM t GROUP BY g) o
+SELECT a FROM (SELECT a FROM u WHERE random() < 2) o WHERE (SELECT count(*) + 1 FROM t WHERE t.a = o.a + 1) > 12
+SELECT a FROM (SELECT a FROM u WHERE random() < 2) o WHERE 1 IN (SELECT a FROM t WHERE t.x < o.a)
+SELECT id, c FROM (SELECT * FROM u WHERE random() < 2) o LEFT JOIN LATERAL (SELECT count(*) AS c FROM t WHERE t.a = o.a) l ON c > 12
+
+-- Keys of windows that use no column.
+SELECT count(*) OVER (PARTITION BY 12) FROM t WHERE a > 25
+SELECT count(*) OVER (PARTITION BY random() > 2 ORDER BY random() > 2) FROM u
+
+-- A join by a key that equals the key of an earlier stage.
+SELECT l.id, r.id, m.id FROM u l RIGHT JOIN (t r LEFT JOIN t m ON r.a = m.x) ON l.x = r.x AND l.id > m.id WHERE r.a = r.x
+SELECT count(l.id) FROM u l RIGHT JOIN t r ON l.id = r.id AND l.id <= (SELECT x FROM t m WHERE m.id = r.a) WHERE r.a = r.id OR r.a = r.id

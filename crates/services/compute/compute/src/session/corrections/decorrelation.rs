@@ -11,6 +11,9 @@ mod domain;
 mod joins;
 mod repeatable;
 mod simple;
+mod single_run;
+
+use std::collections::HashMap;
 
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
@@ -20,7 +23,7 @@ use datafusion::logical_expr::utils::{conjunction, split_conjunction_owned};
 use datafusion::logical_expr::{Expr, Filter, Join, JoinType, LogicalPlan, Subquery};
 
 use self::joins::OuterRows;
-use super::plans::{self, Names, has_node, has_part};
+use super::plans::{self, Names, has_node, has_part, unaliased};
 use crate::error::Error;
 
 /// The operators in all copies of queries that one plan may have. Each level of subqueries can multiply them, and the
@@ -260,6 +263,18 @@ fn is_in(column: &Column, schema: &DFSchema) -> bool {
     schema
         .iter()
         .any(|(table, field)| table == column.relation.as_ref() && *field.name() == column.name)
+}
+
+/// Moves an expression of a subquery to the query whose rows have the schema `outer`. `inputs` has the values of its own columns.
+fn inlined(value: &Expr, inputs: &HashMap<Column, Expr>, outer: &DFSchema) -> Result<Expr> {
+    let inlined = unaliased(value).clone().transform_up(|part| {
+        Ok(Transformed::yes(match part {
+            Expr::Column(column) => inputs.get(&column).cloned().unwrap_or(Expr::Column(column)),
+            Expr::OuterReferenceColumn(_, column) if is_in(&column, outer) => Expr::Column(column),
+            other => other,
+        }))
+    });
+    Ok(inlined?.data)
 }
 
 fn is_lateral(join: &Join) -> bool {

@@ -50,7 +50,8 @@ pub(super) struct Domain<'a, 'b> {
     columns: Vec<Column>,
     /// Whether the outer rows themselves pass through the subquery, in place of their distinct values.
     has_whole_rows: bool,
-    is_computed: bool,
+    /// How often the subquery computes the outer rows.
+    runs: usize,
 }
 
 impl<'a, 'b> Domain<'a, 'b> {
@@ -59,7 +60,7 @@ impl<'a, 'b> Domain<'a, 'b> {
         outer: LogicalPlan,
         columns: Vec<Column>,
     ) -> Self {
-        Self { context, outer, columns, has_whole_rows: false, is_computed: false }
+        Self { context, outer, columns, has_whole_rows: false, runs: 0 }
     }
 
     pub(super) fn of_all_columns(context: &'a mut Context<'b>, outer: &LogicalPlan) -> Self {
@@ -69,13 +70,21 @@ impl<'a, 'b> Domain<'a, 'b> {
 
     /// Whether a copy of the outer query computes the domain. Equalities with inner columns make that unnecessary.
     pub(super) fn is_computed(&self) -> bool {
-        self.is_computed
+        !self.has_whole_rows && self.runs > 0
+    }
+
+    /// Whether the subquery relies on two runs of the outer query whose values can differ. Its plan must not be used then.
+    pub(super) fn may_differ(&self) -> bool {
+        if self.has_whole_rows {
+            return self.runs > 1;
+        }
+        self.runs > 0 && repeatable::may_differ(&self.outer, &self.columns)
     }
 
     /// The condition under which an outer row belongs to a row of the subquery. `None` if the subquery uses no outer columns.
     pub(super) fn matching(&self, results: &Keyed) -> Result<Option<Expr>> {
         // A key from an equality is never NULL.
-        let operator = if self.is_computed { Operator::IsNotDistinctFrom } else { Operator::Eq };
+        let operator = if self.is_computed() { Operator::IsNotDistinctFrom } else { Operator::Eq };
         let columns = self.columns.iter().cloned().map(Expr::Column).collect();
         Ok(all_pairs(self.exact(columns)?, operator, self.exact(results.keys()?)?))
     }
@@ -164,12 +173,11 @@ impl<'a, 'b> Domain<'a, 'b> {
         let names = self.fresh_names();
         let columns = self.columns.iter().cloned().map(Expr::Column).collect();
         let rows = plans::project(self.outer.clone(), aliased(columns, &names))?;
+        self.runs += 1;
         if self.has_whole_rows {
             return Ok(Keyed { rows, names });
         }
-        repeatable::check(&self.outer, &self.columns)?;
         self.context.count_copy(&self.outer)?;
-        self.is_computed = true;
         Ok(Keyed { rows: LogicalPlan::Distinct(Distinct::All(rows.into())), names })
     }
 

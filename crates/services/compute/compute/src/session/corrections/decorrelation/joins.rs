@@ -17,7 +17,9 @@ use datafusion::logical_expr::{
 
 use super::super::plans::{self, unaliased};
 use super::domain::{Domain, Keyed};
-use super::{Context, has_subquery, is_in, outer_columns, unsupported};
+use super::{
+    Context, has_subquery, inlined, is_in, outer_columns, repeatable, single_run, unsupported,
+};
 use crate::session::functions::Function;
 use crate::time::Zone;
 
@@ -126,7 +128,13 @@ impl OuterRows {
     ) -> Result<Vec<Expr>> {
         let aggregate = Aggregate::try_new(rows.into(), Vec::new(), named(context, calls))?;
         let mut domain = self.domain(context, &LogicalPlan::Aggregate(aggregate.clone()));
-        let (groups, values) = domain.totals(aggregate)?;
+        let (groups, values) = domain.totals(aggregate.clone())?;
+        if domain.may_differ() {
+            let (joined, values) =
+                single_run::totals(self.joined.clone(), &aggregate, context.names)?;
+            self.joined = joined;
+            return Ok(values);
+        }
         let condition = domain.matching(&groups)?;
         self.is_copied |= domain.is_computed();
         // Without outer columns, there is exactly one group.
@@ -155,27 +163,12 @@ impl OuterRows {
                 };
                 let inputs =
                     HashMap::from_iter(projection.input.schema().columns().into_iter().zip(inputs));
-                let values = projection.expr.iter().map(|value| self.inlined(value, &inputs));
+                let outer = self.joined.schema();
+                let values = projection.expr.iter().map(|value| inlined(value, &inputs, outer));
                 values.collect::<Result<_>>().map(Some)
             }
             _ => Ok(None),
         }
-    }
-
-    /// Moves an expression of a subquery to the outer query.
-    fn inlined(&self, value: &Expr, inputs: &HashMap<Column, Expr>) -> Result<Expr> {
-        let inlined = unaliased(value).clone().transform_up(|part| {
-            Ok(Transformed::yes(match part {
-                Expr::Column(column) => {
-                    inputs.get(&column).cloned().unwrap_or(Expr::Column(column))
-                }
-                Expr::OuterReferenceColumn(_, column) if is_in(&column, self.joined.schema()) => {
-                    Expr::Column(column)
-                }
-                other => other,
-            }))
-        });
-        Ok(inlined?.data)
     }
 
     /// Joins the rows with the right side of a lateral join, whose left side they are.
@@ -187,24 +180,44 @@ impl OuterRows {
         if !matches!(join.join_type, JoinType::Inner | JoinType::Left) {
             return Err(unsupported("LATERAL in this kind of join", "use JOIN or LEFT JOIN"));
         }
-        let only_filters = join.join_type == JoinType::Inner || conditions.is_empty();
-        if only_filters && let Some(values) = self.single_row(context, &right)? {
+        let is_inner = join.join_type == JoinType::Inner;
+        let can_repeat_conditions = is_inner || !conditions.iter().any(Expr::is_volatile);
+        if can_repeat_conditions && let Some(values) = self.single_row(context, &right)? {
             let joined =
                 plans::extend(self.joined.clone(), plans::named_like(values, right.schema()))?;
-            self.joined = plans::filter(joined, conjunction(conditions))?;
-        } else if join.join_type == JoinType::Inner && handles_rows_singly(&right) {
+            self.joined = match conjunction(conditions) {
+                Some(condition) if !is_inner => null_unless(joined, condition, right.schema())?,
+                condition => plans::filter(joined, condition)?,
+            };
+            return Ok(());
+        }
+        if is_inner && handles_rows_singly(&right) {
             let joined = Domain::of_all_columns(context, &self.joined).carry_through(right)?;
             self.joined = plans::filter(joined, conjunction(conditions))?;
-        } else {
-            let mut domain = self.domain(context, &right);
-            let results: Keyed = domain.push(right)?;
+            return Ok(());
+        }
+        let mut domain = self.domain(context, &right);
+        let results: Keyed = domain.push(right.clone())?;
+        self.joined = if !domain.may_differ() {
             conditions.extend(domain.matching(&results)?);
             self.is_copied |= domain.is_computed();
             let condition = conjunction(conditions);
-            self.joined =
-                plans::join(self.joined.clone(), join.join_type, results.rows, condition)?;
-        }
+            plans::join(self.joined.clone(), join.join_type, results.rows, condition)?
+        } else if is_inner {
+            plans::filter(self.carry_numbered(context, right)?, conjunction(conditions))?
+        } else {
+            single_run::left_join(self.joined.clone(), right, conditions, context.names)?
+        };
         Ok(())
+    }
+
+    /// Passes the rows through a subquery in one run. A number keeps equal rows apart in its groups and windows.
+    fn carry_numbered(&self, context: &mut Context<'_>, right: LogicalPlan) -> Result<LogicalPlan> {
+        let number = context.names.fresh("row");
+        let numbered = plans::number_rows(self.joined.clone(), Vec::new(), Vec::new(), &number)?;
+        let mut domain = Domain::of_all_columns(context, &numbered);
+        let joined = domain.carry_through(right)?;
+        if domain.may_differ() { Err(repeatable::refusal()) } else { Ok(joined) }
     }
 
     /// The values of the columns that a subquery uses.
@@ -220,6 +233,15 @@ impl OuterRows {
         let rows = if are_original { &self.original } else { &self.joined };
         Domain::new(context, rows.clone(), columns)
     }
+}
+
+/// Makes NULLs of the last columns, which are those of `right`, in the rows that do not meet a condition.
+fn null_unless(rows: LogicalPlan, condition: Expr, right: &DFSchema) -> Result<LogicalPlan> {
+    let mut columns = plans::columns_of(rows.schema());
+    let own = columns.split_off(columns.len() - right.fields().len());
+    let values = own.into_iter().map(|column| when(condition.clone(), column).end());
+    columns.extend(plans::named_like(values.collect::<Result<_>>()?, right));
+    plans::project(rows, columns)
 }
 
 fn pair(values: Vec<Expr>) -> [Expr; 2] {

@@ -1,14 +1,14 @@
 //! The domain of a subquery comes from a second run of the outer query, so both runs must return the same values.
 //!
 //! SQL leaves open which of several tied rows a `LIMIT` returns, or a `row_number()` counts first. Any rule for ties is right, so
-//! this adds one. It refuses what differs from run to run for other reasons.
+//! this adds one. What differs from run to run for other reasons is left to `single_run.rs`.
 
 use std::collections::HashSet;
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::Column;
 use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
-use datafusion::error::Result;
+use datafusion::error::{DataFusionError, Result};
 use datafusion::logical_expr::{
     Expr, ExprSchemable, LogicalPlan, SortExpr, Window, WindowFrame, WindowFrameUnits,
 };
@@ -79,18 +79,19 @@ fn break_ties(keys: &mut Vec<SortExpr>, rows: &LogicalPlan) {
     }
 }
 
-/// Fails if two runs of `rows` can differ in these columns.
-pub(super) fn check(rows: &LogicalPlan, columns: &[Column]) -> Result<()> {
+/// Whether two runs of `rows` can differ in these columns.
+pub(super) fn may_differ(rows: &LogicalPlan, columns: &[Column]) -> bool {
     let mut varying = Varying::default();
     varying.search(rows);
-    if varying.has_random_rows || columns.iter().any(|column| varying.names.contains(&column.name))
-    {
-        return Err(unsupported(
-            "this subquery on outer values that differ from run to run, such as those of random(), a sum of floats or array_agg() without ORDER BY,",
-            "tie it to the outer query by = alone, or store the outer rows with COPY first",
-        ));
-    }
-    Ok(())
+    varying.has_random_rows || columns.iter().any(|column| varying.names.contains(&column.name))
+}
+
+/// The error for a subquery that needs a second run of such rows.
+pub(super) fn refusal() -> DataFusionError {
+    unsupported(
+        "this subquery on outer values that differ from run to run, such as those of random(), a sum of floats or array_agg() without ORDER BY,",
+        "tie it to the outer query by = alone, or store the outer rows with COPY first",
+    )
 }
 
 /// What can differ between two runs of a plan.
