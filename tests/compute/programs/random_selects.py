@@ -139,6 +139,8 @@ class Grammar:
             body = self.sorted_subquery(scope, columns)
         elif self.happens(0.08):
             body = self.sorted_by_inputs(scope, columns)
+        elif self.spends(0.08):
+            body = self.ordered(self.regrouped(scope, columns), columns)
         elif self.spends(0.15):
             body = self.ordered(self.set_operation(scope, columns), columns)
         else:
@@ -208,6 +210,18 @@ class Grammar:
         limit = self.limit_clause() if self.happens(0.7) else ""
         text = f"SELECT {target_list(values, columns)} FROM {source.text}{self.where_clause(rows)} {order}{limit}"
         return Select(text, is_ordered=True)
+
+    def regrouped(self, scope: Scope, columns: dict[str, str]) -> str:
+        """Groups rows again by `g`, which was unique before a step that repeats or adds values."""
+        source = self.chance.choice([self.unnested, self.unnested, self.joined_groups])(self.alias(), scope)
+        key, *others = source.scope.own
+        keys = [key, *self.chance.sample(others, k=self.chance.choice([0, 1]))]
+        groups = Scope((*keys, Value("count(*)", INT)) if self.happens(0.5) else (key,), scope.outer)
+        values = [self.column(groups, kind) for kind in columns.values()]
+        rest = f"{target_list(values, columns)} FROM {source.text}"
+        if len(groups.own) == 1 and self.happens(0.5):
+            return f"SELECT DISTINCT {rest}"
+        return f"SELECT {rest} GROUP BY {', '.join(value.text for value in keys)}"
 
     def simple_select(self, scope: Scope, columns: dict[str, str]) -> str:
         """SELECT [DISTINCT] target_list FROM from_list [WHERE] [GROUP BY] [HAVING]"""
@@ -291,6 +305,10 @@ class Grammar:
             return self.using_join(alias, scope)
         if self.happens(0.05):
             return self.values_list(alias, scope)
+        if self.happens(0.04):
+            # The planner must assume that these rows differ from run to run.
+            text = f"(SELECT * FROM {self.table()} WHERE random() < 2) {alias}"
+            return Source(text, self.scope_of(alias, COLUMNS, scope))
         name = self.chance.choice(VIEWS) if self.happens(0.1) else self.table()
         return Source(f"{name} {alias}", self.scope_of(alias, COLUMNS, scope))
 
@@ -312,6 +330,13 @@ class Grammar:
             collected = f"SELECT DISTINCT {key} AS g, ARRAY[{value}, {key}, 1] AS ns FROM {source.text}"
         second = self.chance.choice(["1", "unnest(ns)", "unnest(ARRAY[1, 2])"])
         text = f"(SELECT g, unnest(ns) AS n, {second} AS v FROM ({collected}) {lists}) {alias}"
+        return Source(text, self.scope_of(alias, {"g": INT, "n": INT, "v": INT}, scope))
+
+    def joined_groups(self, alias: str, scope: Scope) -> Source:
+        groups, rows = self.alias(), self.alias()
+        sides = f"(SELECT g, max(n) AS n FROM {self.table()} GROUP BY g) {groups} {{}} {self.table()} {rows}"
+        joined = f"{sides.format(self.chance.choice(JOINS))} ON {groups}.g = {rows}.g"
+        text = f"(SELECT {groups}.g, {groups}.n, {rows}.n AS v FROM {joined}) {alias}"
         return Source(text, self.scope_of(alias, {"g": INT, "n": INT, "v": INT}, scope))
 
     def using_join(self, alias: str, scope: Scope) -> Source:
