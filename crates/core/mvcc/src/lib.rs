@@ -133,7 +133,8 @@ pub use transactions::{
 };
 pub use types::{Event, KeyRange, KeyValue, LeaseId, RangeEnd, Revision};
 pub use watch::{
-    CancelReason, RejectReason, WatchLimits, WatchMessage, WatchPoll, WatchRequest, WatchStream,
+    CancelReason, RejectReason, SleepingStreams, StreamId, WatchLimits, WatchMessage, WatchPoll,
+    WatchRequest, WatchStream,
 };
 pub use znodes::{
     AttachKind, Attached, BatchNumber, BatchOutcome, Marked, SessionAttach, SessionPassword,

@@ -5,6 +5,8 @@
 //! others are *unsynced* (each reads the event index on its own, in turn) or *ahead* (they start at
 //! a later revision).
 //!
+//! A host with many streams polls only those that [`SleepingStreams`] wakes.
+//!
 //! # Invariants
 //! - A watch is sent every wanted event from its start on, once, in order, and in whole revisions
 //!   unless its client allowed fragments. No other message comes between the fragments of a
@@ -14,8 +16,11 @@
 //! - A watch that needs compacted events is cancelled, with a message that gives the reason.
 
 mod message;
+mod range_index;
+mod sleeping;
 mod stream;
 mod synced;
 
 pub use message::{CancelReason, RejectReason, WatchLimits, WatchMessage, WatchPoll, WatchRequest};
+pub use sleeping::{SleepingStreams, StreamId};
 pub use stream::WatchStream;

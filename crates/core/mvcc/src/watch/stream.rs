@@ -155,6 +155,27 @@ impl WatchStream {
         Ok(self.poll_progress().map_or(WatchPoll::Idle, WatchPoll::Message))
     }
 
+    /// Whether only an event after `revision`, or a request, can lead to another message.
+    pub(super) fn has_sent_all(&self, revision: Revision) -> bool {
+        self.synced.through() == revision
+            && self.synced.next_match().is_none()
+            && self.unsynced.is_empty()
+            && self.answers.is_empty()
+            && !self.progress_requested
+    }
+
+    /// Passes over revisions that have no event for any watch. The stream has sent all before them.
+    pub(super) fn skip_through(&mut self, revision: Revision) {
+        self.synced.skip_through(revision);
+        let next = self.synced.through().next();
+        while let Some((start, id)) = self.ahead.first().copied()
+            && start <= next
+        {
+            self.ahead.remove(&(start, id));
+            self.place(id, Cursor::at(next));
+        }
+    }
+
     /// Ends the watches of keys that the reader no longer shows, before any further event.
     fn end_hidden(&mut self, reader: &Reader) {
         let hidden = self.watches.iter().filter(|(_, watch)| !reader.shows(&watch.filter.range));

@@ -4,57 +4,43 @@
 //! Up to `through`, every member was sent everything that it wants, or has matches waiting. Matches
 //! are positions in a shared batch, not copies.
 
+use super::range_index::RangeIndex;
 use crate::read::{Collector, Cursor, EventFilter, EventsRead, ReadBudget, kind_of};
 use crate::ring::{KnownEvent, RevisionEvents};
-use crate::{Fatal, KeyRange, RangeEnd, Reader, Revision};
-use bytes::Bytes;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use crate::{Fatal, KeyRange, Reader, Revision};
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 /// An index of the watches by the keys that they want.
 #[derive(Debug, Default)]
 struct Interest {
-    single: BTreeMap<Bytes, BTreeSet<i64>>,
-    ranges: BTreeMap<i64, EventFilter>,
-    filters_of_single: BTreeMap<i64, EventFilter>,
+    ranges: RangeIndex<i64>,
+    filters: BTreeMap<i64, EventFilter>,
 }
 
 impl Interest {
     fn is_empty(&self) -> bool {
-        self.ranges.is_empty() && self.filters_of_single.is_empty()
+        self.filters.is_empty()
     }
 
     fn add(&mut self, id: i64, filter: &EventFilter) {
-        if filter.range.end == RangeEnd::Single {
-            self.single.entry(filter.range.start.clone()).or_default().insert(id);
-            self.filters_of_single.insert(id, filter.clone());
-        } else {
-            self.ranges.insert(id, filter.clone());
-        }
+        self.ranges.add(id, &filter.range);
+        self.filters.insert(id, filter.clone());
     }
 
     fn remove(&mut self, id: i64, range: &KeyRange) {
-        self.ranges.remove(&id);
-        self.filters_of_single.remove(&id);
-        if let Some(ids) = self.single.get_mut(&range.start) {
-            ids.remove(&id);
-            if ids.is_empty() {
-                self.single.remove(&range.start);
-            }
-        }
+        self.ranges.remove(id, range);
+        self.filters.remove(&id);
     }
 
     fn ids(&self) -> Vec<i64> {
-        self.ranges.keys().chain(self.filters_of_single.keys()).copied().collect()
+        self.filters.keys().copied().collect()
     }
 
     /// All watches that want the event.
     fn of<'a>(&'a self, known: &'a KnownEvent) -> impl Iterator<Item = i64> + 'a {
         let (kind, key) = (kind_of(&known.event), known.event.key());
-        let single = self.single.get(key).into_iter().flatten();
-        let single = single.filter_map(|id| self.filters_of_single.get_key_value(id));
-        let wanting = single.chain(&self.ranges).filter(move |(_, filter)| filter.wants(kind, key));
-        wanting.map(|(id, _)| *id)
+        self.ranges.containing(key).filter(move |id| self.filters[id].wants(kind, key))
     }
 }
 
@@ -104,6 +90,12 @@ impl SyncedWatches {
     pub(super) fn remove(&mut self, id: i64, range: &KeyRange) {
         self.interest.remove(id, range);
         self.matches.remove(&id);
+    }
+
+    /// Passes over revisions that have no event for any member.
+    pub(super) fn skip_through(&mut self, revision: Revision) {
+        assert!(self.matches.is_empty(), "only an idle stream skips revisions");
+        self.through = self.through.max(revision);
     }
 
     /// A member with matches to take.

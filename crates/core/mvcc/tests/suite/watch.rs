@@ -9,7 +9,9 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use std::ops::Bound;
 use std::sync::Arc;
-use synod_mvcc::{Command, KeySpaceOptions, Put, Reply};
+use synod_mvcc::{
+    Command, KeyRange, KeySpaceOptions, Put, Reply, Revision, WatchLimits, WatchRequest,
+};
 use synod_storage::{Engine, MemoryEngine};
 
 #[derive(Clone, Debug)]
@@ -29,11 +31,12 @@ proptest! {
     fn a_watch_is_told_everything_once_and_in_order(
         happenings in vec(happening(), 1..120),
         limits in limits(),
+        sleeps in any::<bool>(),
         recent_events_bytes_max in prop_oneof![Just(0usize), Just(1500), Just(1 << 20)],
     ) {
         let options = KeySpaceOptions { recent_events_bytes_max, ..KeySpaceOptions::default() };
         let mut rig = Rig::new(options);
-        let mut client = Client::new(limits);
+        let mut client = if sleeps { Client::sleeping(limits) } else { Client::new(limits) };
         for happening in &happenings {
             let verdict = match happening {
                 Happening::Step(step) => rig.take(step),
@@ -43,6 +46,34 @@ proptest! {
         }
         client.drain(&rig).map_err(TestCaseError::fail)?;
     }
+}
+
+#[test]
+fn a_stream_sleeps_through_other_keys_and_their_compaction() {
+    let mut rig =
+        Rig::new(KeySpaceOptions { recent_events_bytes_max: 1500, ..KeySpaceOptions::default() });
+    let mut client = Client::sleeping(WatchLimits::default());
+    let now = WatchRequest::new(KeyRange::prefix("a/"));
+    let later = WatchRequest {
+        start: Some(Revision(9)),
+        ..WatchRequest::new(KeyRange::single("b".into()))
+    };
+    for act in [Act::Advance, Act::Create(now), Act::Create(later), Act::Poll(3)] {
+        client.act(&act, &rig).unwrap();
+    }
+    for key in ["a", "a0", "b/", "c"].repeat(10) {
+        rig.take(&Step::Apply(Command::Put(put(key, "1")))).unwrap();
+        client.act(&Act::Advance, &rig).unwrap();
+        assert!(client.is_asleep(), "{key} woke it");
+    }
+    let revision = rig.reader().revision();
+    for command in
+        [Command::Compact { revision }, Command::Put(put("a/1", "1")), Command::Put(put("b", "1"))]
+    {
+        rig.take(&Step::Apply(command)).unwrap();
+    }
+    client.drain(&rig).unwrap();
+    assert_eq!(client.cancellations(), []);
 }
 
 /// Events stay in memory with what was there before them; a block of the engine's, of which that was a part, would

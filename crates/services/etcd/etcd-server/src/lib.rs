@@ -41,6 +41,7 @@ mod snapshot;
 mod usage;
 mod validate;
 mod version;
+mod wakeups;
 mod watch;
 mod write_memory;
 

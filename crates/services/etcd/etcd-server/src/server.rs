@@ -17,6 +17,7 @@ use crate::proto::v3electionpb::election_server::ElectionServer;
 use crate::proto::v3lockpb::lock_server::LockServer;
 use crate::queue::{Election, Lock, LockPort};
 use crate::version::{self, ETCD_VERSION};
+use crate::wakeups::Wakeups;
 use crate::watch::Watch;
 use futures::future::BoxFuture;
 use std::sync::Arc;
@@ -32,7 +33,7 @@ const DIALECT: Dialect =
     Dialect { version: ETCD_VERSION, version_page: version::page, status_of: failure };
 
 /// etcd's services as routes.
-fn routes(base: &ServiceBase, locks: &LockPort) -> Routes {
+fn routes(base: &ServiceBase, locks: &LockPort, wakeups: Wakeups) -> Routes {
     let message_bytes = base.limits.message_bytes_max();
     // Responses are not limited: a range may be larger than any request.
     macro_rules! service {
@@ -45,8 +46,11 @@ fn routes(base: &ServiceBase, locks: &LockPort) -> Routes {
                 .max_encoding_message_size(usize::MAX)
         };
     }
+    let watch = WatchServer::new(Watch { base: base.clone(), wakeups });
     Routes::new(service!(KvServer, Kv))
-        .add_service(service!(WatchServer, Watch))
+        .add_service(
+            watch.max_decoding_message_size(message_bytes).max_encoding_message_size(usize::MAX),
+        )
         .add_service(service!(LeaseServer, Lease))
         .add_service(service!(LockServer, Lock, locks))
         .add_service(service!(ElectionServer, Election, locks))
@@ -100,8 +104,9 @@ pub fn serve_with(
 ) -> BoxFuture<'static, ()> {
     let (pages, message_bytes_max) = (pages(frontend.clone(), &limits), limits.message_bytes_max());
     let base = ServiceBase::new(&frontend, limits);
-    let locks = LockPort::new(base.clone());
-    let routes = extend(routes(&base, &locks), &base, &locks);
+    let wakeups = Wakeups::new(base.as_node());
+    let locks = LockPort::new(base.clone(), wakeups.clone());
+    let routes = extend(routes(&base, &locks, wakeups), &base, &locks);
     let grpc = grpc::services(routes.clone(), &frontend, DIALECT, message_bytes_max);
     let mut services = pages.before(
         grpc.clone(),

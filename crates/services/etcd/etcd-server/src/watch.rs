@@ -1,5 +1,5 @@
 //! The Watch service: gRPC asks a [`Session`] for one message after another, and the sans-IO
-//! [`WatchStream`] decides what they are.
+//! [`synod_mvcc::WatchStream`] decides what they are.
 //!
 //! A message is made only when there is room to send it. So a slow client costs its cursors and one
 //! response, whatever is written meanwhile. When a client disconnects, its session is dropped.
@@ -7,6 +7,7 @@
 use crate::convert;
 use crate::proto::etcdserverpb as pb;
 use crate::usage::{WatchProgress, account};
+use crate::wakeups::{Wakeups, Watches};
 use bytes::Bytes;
 use futures::stream::{BoxStream, unfold};
 use pb::watch_request::RequestUnion;
@@ -20,10 +21,9 @@ use synod_auth::Denied;
 use synod_frontend::GRPC_PROTOCOL;
 use synod_frontend::accounting::{Cause, Held, Object, Resource};
 use synod_frontend::grpc::{GrpcCall, address_of};
-use synod_mvcc::{CancelReason, KeySet, Reader, WatchLimits, WatchMessage, WatchPoll, WatchStream};
-use synod_service::errors::{Error, failure, fatal};
+use synod_mvcc::{CancelReason, KeySet, Reader, WatchMessage, WatchPoll};
+use synod_service::errors::{Error, failure};
 use synod_service::{Call, ServiceBase, header};
-use tokio::sync::watch;
 use tokio::task::coop::consume_budget;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
 use tonic::codegen::http::Uri;
@@ -32,7 +32,10 @@ use tonic::{Request, Response, Status, Streaming};
 const PATH: &str = "/etcdserverpb.Watch/Watch";
 
 /// The service.
-pub(crate) struct Watch(pub(crate) ServiceBase);
+pub(crate) struct Watch {
+    pub(crate) base: ServiceBase,
+    pub(crate) wakeups: Wakeups,
+}
 
 #[tonic::async_trait]
 impl pb::watch_server::Watch for Watch {
@@ -44,8 +47,8 @@ impl pb::watch_server::Watch for Watch {
     ) -> Result<Response<Self::WatchStream>, Status> {
         let demands_leader = header::demands_leader(request.metadata());
         let address = address_of(request.extensions());
-        let (call, requests) = self.0.admit_stream(request).await?;
-        let session = Session::new(call, requests, demands_leader, address)?;
+        let (call, requests) = self.base.admit_stream(request).await?;
+        let session = Session::new(call, &self.wakeups, requests, demands_leader, address)?;
         Ok(Response::new(Box::pin(unfold(Some(session), Session::next))))
     }
 }
@@ -56,8 +59,7 @@ struct Session {
     /// Where the client is.
     address: Option<IpAddr>,
     requests: Streaming<pb::WatchRequest>,
-    stream: WatchStream,
-    changed: watch::Receiver<u64>,
+    watches: Watches,
     /// Why watches are refused, if they are.
     denied: Denied,
     /// No keys.
@@ -68,10 +70,12 @@ struct Session {
     client_sends: bool,
     progress: Interval,
     sent: WatchProgress,
-    watches: Held,
+    held: Held,
     /// The keys of the newest watch. One that begins too early is cancelled at once.
     newest: Object,
-    leader: LeaderCheck,
+    demands_leader: bool,
+    /// See [`Wakeups::leaderless`].
+    leaderless: Pin<Box<dyn Future<Output = ()> + Send>>,
     /// The shutdown signal. It is kept because a new wait costs more than resuming one.
     closing: Pin<Box<dyn Future<Output = ()> + Send>>,
 }
@@ -79,6 +83,7 @@ struct Session {
 impl Session {
     fn new(
         base: Call,
+        wakeups: &Wakeups,
         requests: Streaming<pb::WatchRequest>,
         demands_leader: bool,
         address: Option<IpAddr>,
@@ -86,17 +91,17 @@ impl Session {
         Ok(Self {
             address,
             requests,
-            stream: WatchStream::new(WatchLimits::default()),
-            changed: base.revision_changed()?,
+            watches: wakeups.open()?,
             denied: Denied::NotPermitted,
             nothing: Arc::default(),
             has_messages: false,
             client_sends: true,
             progress: progress_ticks(base.limits.watch_progress_interval),
             sent: WatchProgress::follow(&base)?,
-            watches: base.accounting.hold(Resource::Watches, GRPC_PROTOCOL, address),
+            held: base.accounting.hold(Resource::Watches, GRPC_PROTOCOL, address),
             newest: Object::default(),
-            leader: LeaderCheck::new(demands_leader, base.limits.leaderless_grace),
+            demands_leader,
+            leaderless: Box::pin(wakeups.leaderless()),
             closing: Box::pin(base.closing.clone().signal()),
             base,
         })
@@ -118,24 +123,20 @@ impl Session {
 
     /// Handles the first event that is ready, and returns the message that it leads to, if any.
     async fn handle_event(&mut self) -> Result<Option<pb::WatchResponse>, Status> {
-        let may_receive = self.client_sends && self.stream.accepts_requests();
+        let may_receive = self.client_sends && self.watches.stream().accepts_requests();
+        let is_empty = self.watches.stream().is_empty();
         tokio::select! {
             request = self.requests.message(), if may_receive => {
                 self.handle_request(request?).await?;
             }
             // Yields to other tasks of the runtime when this one has used up its budget.
             () = consume_budget(), if self.has_messages => return self.next_message().await,
-            moved = self.changed.changed(), if !self.has_messages => {
-                moved.map_err(|_| Error::Stopped)?;
-                self.has_messages = !self.stream.is_empty();
+            news = self.watches.news(), if !self.has_messages && !is_empty => {
+                news?;
+                self.has_messages = true;
             }
             _ = self.progress.tick() => self.tick_progress(),
-            _ = self.leader.ticks.tick(), if self.leader.demanded => {
-                let leader = self.base.leadership().leader;
-                if self.leader.overdue(leader.is_some(), Instant::now()) {
-                    return Err(Error::NoLeader.into());
-                }
-            }
+            () = &mut self.leaderless, if self.demands_leader => return Err(Error::NoLeader.into()),
             () = &mut self.closing => return Err(Error::Stopped.into()),
         }
         Ok(None)
@@ -149,6 +150,7 @@ impl Session {
             return Ok(());
         };
         let reader = self.reader().await?;
+        self.has_messages = true;
         match request.request_union {
             Some(RequestUnion::CreateRequest(request)) => {
                 let range = convert::watch_request(request.clone()).range;
@@ -158,13 +160,14 @@ impl Session {
                 });
                 self.newest = Object::prefix_of(&request.key);
                 account(&self.base, "WatchCreate", self.newest.clone(), error);
-                self.stream.create(convert::watch_request(request), &reader);
+                self.watches.awake().create(convert::watch_request(request), &reader);
             }
-            Some(RequestUnion::CancelRequest(request)) => self.stream.cancel(request.watch_id),
-            Some(RequestUnion::ProgressRequest(_)) => self.stream.request_progress(),
-            None => return Ok(()),
+            Some(RequestUnion::CancelRequest(request)) => {
+                self.watches.awake().cancel(request.watch_id)
+            }
+            Some(RequestUnion::ProgressRequest(_)) => self.watches.awake().request_progress(),
+            None => {}
         }
-        self.has_messages = true;
         Ok(())
     }
 
@@ -179,7 +182,7 @@ impl Session {
     async fn next_message(&mut self) -> Result<Option<pb::WatchResponse>, Status> {
         self.base.responses().until_within_limit().await;
         let reader = self.reader().await?;
-        match self.stream.poll(&reader).map_err(|reason| fatal(&reason))? {
+        match self.watches.poll(&reader)? {
             WatchPoll::Message(message) => {
                 if let WatchMessage::Canceled { id, reason: CancelReason::NotPermitted } = message {
                     let cancel = pb::WatchCancelRequest { watch_id: id };
@@ -187,7 +190,7 @@ impl Session {
                 }
                 self.account_message(&message);
                 if let WatchMessage::Events { id, revision, .. } = message {
-                    self.sent.events(id, &self.stream, revision);
+                    self.sent.events(id, self.watches.stream(), revision);
                 }
                 let header = |revision| header::at(&self.base, revision);
                 return Ok(Some(convert::response(
@@ -208,9 +211,9 @@ impl Session {
 
     fn account_message(&mut self, message: &WatchMessage) {
         match message {
-            WatchMessage::Created { .. } => self.watches.set(self.watches.count() + 1),
+            WatchMessage::Created { .. } => self.held.set(self.held.count() + 1),
             WatchMessage::Canceled { reason, .. } => {
-                self.watches.set(self.watches.count().saturating_sub(1));
+                self.held.set(self.held.count().saturating_sub(1));
                 if matches!(reason, CancelReason::Compacted { .. }) {
                     let error = Cause::OutOfRange.named("required revision has been compacted");
                     account(&self.base, "WatchCancel", self.newest.clone(), Some(error));
@@ -223,13 +226,14 @@ impl Session {
     /// The local state. A client without any right gets one that shows nothing: it learns from the answer
     /// to each watch what it lacks, and may use the stream once it has it.
     async fn reader(&mut self) -> Result<Reader, Status> {
+        self.watches.awake();
         let (reader, denied) = self.base.access.reader_or(&self.nothing).await.map_err(failure)?;
         self.denied = denied;
         Ok(reader)
     }
 
     fn tick_progress(&mut self) {
-        self.stream.tick_progress();
+        self.watches.awake().tick_progress();
         self.has_messages = true;
     }
 }
@@ -239,56 +243,14 @@ impl Session {
 fn progress_ticks(interval: Duration) -> Interval {
     let thousandth = u32::try_from(RandomState::new().hash_one(interval) % 100).expect("below 100");
     let period = interval + interval / 1000 * thousandth;
-    ticks(period)
-}
-
-fn ticks(period: Duration) -> Interval {
     let mut ticks = interval_at(Instant::now() + period, period);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     ticks
 }
 
-/// Finds out that this member has no leader, for a client that demands one.
-struct LeaderCheck {
-    demanded: bool,
-    /// See [`crate::Limits::leaderless_grace`].
-    grace: Duration,
-    ticks: Interval,
-    leaderless_since: Option<Instant>,
-}
-
-impl LeaderCheck {
-    fn new(demanded: bool, grace: Duration) -> Self {
-        Self { demanded, grace, ticks: ticks(grace / 4), leaderless_since: None }
-    }
-
-    /// Whether there has been no leader for the whole grace.
-    fn overdue(&mut self, leader_known: bool, now: Instant) -> bool {
-        if leader_known {
-            self.leaderless_since = None;
-            return false;
-        }
-        let since = *self.leaderless_since.get_or_insert(now);
-        now.duration_since(since) >= self.grace
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[tokio::test]
-    async fn a_demanding_client_is_sent_away_only_after_the_whole_grace_without_a_leader() {
-        let mut check = LeaderCheck::new(true, Duration::from_secs(3));
-        let start = Instant::now();
-        let at = |seconds| start + Duration::from_secs(seconds);
-        assert!(!check.overdue(false, at(0)));
-        assert!(!check.overdue(false, at(2)));
-        assert!(!check.overdue(true, at(3)), "a leader was found");
-        assert!(!check.overdue(false, at(4)));
-        assert!(!check.overdue(false, at(6)));
-        assert!(check.overdue(false, at(7)));
-    }
 
     #[tokio::test]
     async fn progress_comes_at_the_interval_or_up_to_a_tenth_later() {

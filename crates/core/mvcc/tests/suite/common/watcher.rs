@@ -7,8 +7,8 @@ use proptest::prelude::*;
 use std::collections::BTreeMap;
 use synod_mvcc::reference_model::ReferenceModel;
 use synod_mvcc::{
-    CancelReason, Event, EventAndPrevious, Reader, Revision, WatchLimits, WatchMessage, WatchPoll,
-    WatchRequest, WatchStream,
+    CancelReason, Event, EventAndPrevious, Reader, Revision, SleepingStreams, StreamId,
+    WatchLimits, WatchMessage, WatchPoll, WatchRequest, WatchStream,
 };
 
 /// One thing that a client or its host does.
@@ -19,6 +19,8 @@ pub enum Act {
     Poll(usize),
     RequestProgress,
     Tick,
+    /// The host looks new revisions up for the streams that sleep.
+    Advance,
 }
 
 pub fn act() -> impl Strategy<Value = Act> {
@@ -28,6 +30,7 @@ pub fn act() -> impl Strategy<Value = Act> {
         6 => (1usize..12).prop_map(Act::Poll),
         1 => Just(Act::RequestProgress),
         1 => Just(Act::Tick),
+        3 => Just(Act::Advance),
     ]
 }
 
@@ -70,6 +73,9 @@ struct Told {
 
 pub struct Client {
     stream: WatchStream,
+    /// Set if the stream sleeps while it is idle.
+    host: Option<(SleepingStreams, StreamId)>,
+    is_asleep: bool,
     /// Requests in the order in which they will be answered.
     asked: Vec<WatchRequest>,
     watches: BTreeMap<i64, Told>,
@@ -81,6 +87,8 @@ impl Client {
     pub fn new(limits: WatchLimits) -> Self {
         Self {
             stream: WatchStream::new(limits),
+            host: None,
+            is_asleep: false,
             asked: Vec::new(),
             watches: BTreeMap::new(),
             finished: Vec::new(),
@@ -88,8 +96,43 @@ impl Client {
         }
     }
 
+    /// A client whose stream is not polled while it sleeps.
+    pub fn sleeping(limits: WatchLimits) -> Self {
+        let mut streams = SleepingStreams::default();
+        let id = streams.open();
+        Self { host: Some((streams, id)), ..Self::new(limits) }
+    }
+
+    pub fn is_asleep(&self) -> bool {
+        self.is_asleep
+    }
+
+    /// The reasons for which watches have ended.
+    pub fn cancellations(&self) -> Vec<CancelReason> {
+        self.finished.iter().filter_map(|told| told.canceled).collect()
+    }
+
+    fn resume(&mut self) {
+        if let Some((streams, id)) = &mut self.host {
+            streams.resume(*id, &mut self.stream);
+            self.is_asleep = false;
+        }
+    }
+
+    fn advance(&mut self, reader: &Reader) {
+        while let Some((streams, _)) = &mut self.host
+            && !streams.has_reached(reader)
+        {
+            self.is_asleep &= streams.advance(reader).is_empty();
+        }
+    }
+
     pub fn act(&mut self, act: &Act, rig: &Rig) -> Verdict {
+        if !matches!(act, Act::Poll(_) | Act::Advance) {
+            self.resume();
+        }
         match act {
+            Act::Advance => self.advance(&rig.reader()),
             Act::Create(request) => {
                 self.asked.push(request.clone());
                 self.stream.create(request.clone(), &rig.reader());
@@ -109,7 +152,21 @@ impl Client {
 
     /// True once there is nothing more to tell.
     fn poll(&mut self, reader: &Reader) -> Result<bool, String> {
-        match self.stream.poll(reader).unwrap() {
+        if self.is_asleep {
+            return Ok(true);
+        }
+        self.resume();
+        let polled = self.stream.poll(reader).unwrap();
+        match (&mut self.host, &polled) {
+            (Some((streams, id)), WatchPoll::Idle) => {
+                self.is_asleep = streams.sleep(*id, &self.stream, reader);
+            }
+            (Some((streams, id)), WatchPoll::Message(message)) => {
+                streams.note(*id, &self.stream, message);
+            }
+            _ => {}
+        }
+        match polled {
             WatchPoll::Idle => return Ok(true),
             WatchPoll::Busy => {}
             WatchPoll::Message(message) => self.hear(message)?,
@@ -120,6 +177,7 @@ impl Client {
     /// Polls until idle, then checks that every watch was told everything.
     pub fn drain(&mut self, rig: &Rig) -> Verdict {
         let reader = rig.reader();
+        self.advance(&reader);
         let mut polls = 0;
         while !self.poll(&reader)? {
             polls += 1;
@@ -139,6 +197,7 @@ impl Client {
     /// A progress request is answered once, as soon as every watch has begun.
     fn check_progress(&mut self, reader: &Reader) -> Verdict {
         let before = self.progress_seen;
+        self.resume();
         self.stream.request_progress();
         while !self.poll(reader)? {}
         let started =

@@ -1,12 +1,11 @@
 //! Follows the events of a range of keys from within the server.
 
+use crate::wakeups::{Wakeups, Watches};
 use synod_mvcc::{
-    Event, EventAndPrevious, KeyRange, Revision, WatchLimits, WatchMessage, WatchPoll,
-    WatchRequest, WatchStream,
+    Event, EventAndPrevious, KeyRange, Revision, WatchMessage, WatchPoll, WatchRequest,
 };
 use synod_service::Call;
-use synod_service::errors::{Error, failure, fatal};
-use tokio::sync::watch;
+use synod_service::errors::failure;
 use tonic::Status;
 
 /// The next part of the history.
@@ -20,24 +19,23 @@ pub(crate) enum Next {
 /// A cursor in the history of a range.
 pub(crate) struct EventCursor {
     base: Call,
-    stream: WatchStream,
-    changed: watch::Receiver<u64>,
+    watches: Watches,
 }
 
 impl EventCursor {
     /// Follows the events of `range` from a revision on; only deletions if `no_put` is set.
     pub(crate) fn new(
         base: Call,
+        wakeups: &Wakeups,
         range: KeyRange,
         from: Revision,
         no_put: bool,
     ) -> Result<Self, Status> {
-        let changed = base.revision_changed()?;
-        let mut stream = WatchStream::new(WatchLimits::default());
+        let mut watches = wakeups.open()?;
         let request = WatchRequest { start: Some(from), no_put, ..WatchRequest::new(range) };
         // `next` applies the rights of the user before the first event.
-        stream.create(request, &base.access.as_node().reader_now().map_err(failure)?);
-        Ok(Self { base, stream, changed })
+        watches.awake().create(request, &base.access.as_node().reader_now().map_err(failure)?);
+        Ok(Self { base, watches })
     }
 
     /// Waits for the next events.
@@ -46,8 +44,9 @@ impl EventCursor {
     /// If this member cannot continue.
     pub(crate) async fn next(&mut self) -> Result<Next, Status> {
         loop {
+            self.watches.awake();
             let reader = self.base.reader().await?;
-            match self.stream.poll(&reader).map_err(|reason| fatal(&reason))? {
+            match self.watches.poll(&reader)? {
                 WatchPoll::Message(WatchMessage::Events { events, .. }) => {
                     return Ok(Next::Events(events.into_iter().map(event).collect()));
                 }
@@ -58,10 +57,7 @@ impl EventCursor {
                 }
                 WatchPoll::Message(_) => {}
                 WatchPoll::Busy => tokio::task::yield_now().await,
-                WatchPoll::Idle => {
-                    let moved = self.changed.changed().await;
-                    moved.map_err(|_| Status::from(Error::Stopped))?;
-                }
+                WatchPoll::Idle => self.watches.news().await?,
             }
         }
     }

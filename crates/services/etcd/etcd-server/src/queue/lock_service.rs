@@ -1,9 +1,11 @@
 //! Makes claims, and waits until they are granted.
 
 use super::cached::QueueCache;
+use super::events::EventCursor;
 use super::registry::WaiterRegistry;
 use super::withdraw::{WithdrawGuard, compare_generation};
 use crate::limits::{CHECK_RETRY_DELAY, CHECK_RETRY_TIMEOUT};
+use crate::wakeups::Wakeups;
 use bytes::Bytes;
 use synod_auth::Need;
 use synod_mvcc::{
@@ -24,9 +26,9 @@ pub struct LockPort {
 }
 
 impl LockPort {
-    pub(crate) fn new(base: ServiceBase) -> Self {
+    pub(crate) fn new(base: ServiceBase, wakeups: Wakeups) -> Self {
         // It follows the deletions for all waiters, whatever each may read.
-        let registry = WaiterRegistry::new(&base.as_node());
+        let registry = WaiterRegistry::new(&base.as_node(), wakeups);
         Self { base, registry }
     }
 
@@ -269,6 +271,15 @@ impl LockService {
         cache.remember(queue);
         *waiter = checked;
         Ok(status)
+    }
+
+    /// Follows the events of a range after a revision.
+    pub(super) fn events_after(
+        &self,
+        range: KeyRange,
+        after: Revision,
+    ) -> Result<EventCursor, Status> {
+        EventCursor::new(self.base.clone(), &self.registry.wakeups, range, after.next(), false)
     }
 
     /// Waits until the local state contains this revision.

@@ -1,7 +1,7 @@
 //! Observes an election: reports its leader, and every change, in order.
 
 use super::LockService;
-use super::events::{EventCursor, Next};
+use super::events::Next;
 use crate::convert::key_value;
 use crate::proto::v3electionpb::LeaderResponse;
 use bytes::Bytes;
@@ -75,8 +75,7 @@ async fn first_claim(
     lock: &LockName,
     after: Revision,
 ) -> Result<Option<KeyValue>, End> {
-    let mut cursor =
-        EventCursor::new(lock_service.base.clone(), lock.range().into(), after.next(), false)?;
+    let mut cursor = lock_service.events_after(lock.range().into(), after)?;
     let Next::Events(events) = cursor.next().await? else { return Ok(None) };
     Ok(events.into_iter().find_map(|event| match event {
         Event::Put(claim) => Some(claim),
@@ -91,8 +90,7 @@ async fn send_proclamations(
     after: Revision,
     sender: &Sender,
 ) -> Result<(), End> {
-    let mut cursor =
-        EventCursor::new(lock_service.base.clone(), KeyRange::single(key), after.next(), false)?;
+    let mut cursor = lock_service.events_after(KeyRange::single(key), after)?;
     loop {
         let Next::Events(events) = cursor.next().await? else { return Ok(()) };
         for event in events {

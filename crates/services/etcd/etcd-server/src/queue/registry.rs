@@ -13,6 +13,7 @@
 use super::cached::QueueCache;
 use super::events::{EventCursor, Next};
 use crate::limits::DELETIONS_RECORDED_MAX;
+use crate::wakeups::Wakeups;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -26,6 +27,7 @@ use tonic::Status;
 #[derive(Clone)]
 pub(crate) struct WaiterRegistry {
     base: Call,
+    pub(super) wakeups: Wakeups,
     queues: Arc<Mutex<LockQueues>>,
 }
 
@@ -76,8 +78,8 @@ pub(crate) struct RegisteredWaiter {
 }
 
 impl WaiterRegistry {
-    pub(crate) fn new(base: &Call) -> Self {
-        Self { base: base.clone(), queues: Arc::default() }
+    pub(crate) fn new(base: &Call, wakeups: Wakeups) -> Self {
+        Self { base: base.clone(), wakeups, queues: Arc::default() }
     }
 
     /// The queue of a lock as its waiters know it; empty if there are none.
@@ -117,7 +119,7 @@ impl WaiterRegistry {
 
     fn cursor_from_now(&self) -> Result<EventCursor, Status> {
         let from = self.base.revision()?.next();
-        EventCursor::new(self.base.clone(), KeyRange::all(), from, true)
+        EventCursor::new(self.base.clone(), &self.wakeups, KeyRange::all(), from, true)
     }
 
     /// Tells waiters of deletions, as long as there are any. If it has to end early, all waiters
