@@ -1,7 +1,7 @@
 //! Compaction by key. The leader of a data group runs a [`Round`] for one partition at a time, and proposes what it yields.
 //!
 //! A round first reads the *dirty* batches, which are as they were appended, and notes the newest offset of each key. It then
-//! rewrites the partition from its start, and so extends the *clean section*.
+//! rewrites the partition from its start, and so extends the *clean section*. It writes only the batches that change.
 //!
 //! # Invariants
 //! - A record is removed only for a committed one with the same key, or because it was aborted, or as an expired tombstone.
@@ -11,13 +11,15 @@
 //! - The last stable offset keeps a batch. Otherwise a consumer that reads up to the end would wait there.
 
 mod packing;
+mod replacements;
 
 use crate::Error;
 use crate::batches::unreadable;
 use crate::limits::DECOMPRESSED_BYTES_MAX;
 use crate::settings::CompactionPolicy;
 use packing::{Packer, Survivors};
-use std::collections::BTreeMap;
+use replacements::Replacement;
+use std::collections::{BTreeMap, VecDeque};
 use synod_kafka_wire::records::{self, Record, Records};
 use synod_mvcc::{
     AbortedTransaction, Compaction, DatedBatch, Fatal, PartitionReply, Reader, Reply,
@@ -28,6 +30,10 @@ use xxhash_rust::xxh3::xxh3_128;
 /// Messages are not compacted before this age, unless a setting asks for it. So a consumer that keeps up sees every one, as it
 /// does in Kafka's active segment.
 const HEAD_MS: u64 = 60_000;
+
+/// The head is at most one of so many parts of `max.compaction.lag.ms`. A round takes all older messages, so the next one is due only
+/// after the other parts.
+const LAG_PARTS: u64 = 4;
 
 /// A partition that never had this much waits for `segment.ms`, as in Kafka: there is little to gain.
 const PARTITION_BYTES_MIN: u64 = 256 << 10;
@@ -62,6 +68,8 @@ pub struct Round {
     rewritten: i64,
     /// When the oldest tombstone that it has kept so far entered the clean section.
     tombstones_since_ms: Option<i64>,
+    /// What it has yet to propose of the batches that it has rewritten.
+    replacements: VecDeque<Replacement>,
 }
 
 /// What a step of a [`Round`] has come to.
@@ -101,6 +109,7 @@ impl Round {
             mapped: dirty_start,
             rewritten: partition.start,
             tombstones_since_ms: None,
+            replacements: VecDeque::new(),
         };
         let has_expired = round.has_expired(partition.clean.tombstones_since_ms);
         let end = round.dirty_end(state, partition)?.or(has_expired.then_some(dirty_start));
@@ -142,7 +151,7 @@ impl Round {
             return Ok(None);
         };
         let CompactionPolicy { lag_ms: (least, most), segment_ms, .. } = self.policy;
-        let head_ms = HEAD_MS.min(segment_ms).min(most).max(least);
+        let head_ms = HEAD_MS.min(segment_ms).min(most / LAG_PARTS).max(least);
         // A time after the newest one comes from a wrong clock, and has been rewound.
         let is_young = |it: &Place| {
             !self.is_older(it.arrival_ms, head_ms) && it.arrival_ms <= partition.newest_arrival_ms
@@ -178,6 +187,11 @@ impl Round {
         {
             return Ok(Step::Done);
         }
+        let stored_ms = partition.clean.tombstones_since_ms;
+        if let Some(Replacement { offsets, batches }) = self.replacements.pop_front() {
+            let since_ms = self.tombstones_since_ms.into_iter().chain(stored_ms).min();
+            return Ok(self.propose(offsets, batches, since_ms));
+        }
         self.mapped = self.mapped.max(partition.start);
         self.rewritten = self.rewritten.max(partition.start);
         if self.mapped < self.end {
@@ -185,28 +199,21 @@ impl Round {
             return Ok(Step::Continue);
         }
         let batches = state.dated_batches(self.id, self.rewritten..self.end, STEP_BYTES)?;
-        let stored_ms = partition.clean.tombstones_since_ms;
         let Some(end) = batches.last().map(DatedBatch::end) else {
             // Only now is it known which tombstone is the oldest.
             let since_ms = self.tombstones_since_ms;
             let is_new = since_ms != stored_ms && partition.clean.bytes > 0;
             return Ok(if is_new { self.propose(0..0, Vec::new(), since_ms) } else { Step::Done });
         };
-        let (aborted, is_clean) = (self.aborted_in(state, &batches)?, end <= partition.clean.end);
+        let aborted = self.aborted_in(state, &batches)?;
         let mut packer = Packer::new(self.policy.retention_ms);
         for it in &batches {
-            packer.add(self.survivors(it, is_clean, &aborted)?)?;
+            packer.add(self.survivors(it, it.end() <= partition.clean.end, &aborted)?)?;
         }
-        let (offsets, packed) =
-            (std::mem::replace(&mut self.rewritten, end)..end, packer.finish()?);
-        if is_clean && packed == batches {
-            return Ok(Step::Continue);
-        }
-        Ok(self.propose(
-            offsets,
-            packed,
-            self.tombstones_since_ms.into_iter().chain(stored_ms).min(),
-        ))
+        let start = std::mem::replace(&mut self.rewritten, end);
+        self.replacements =
+            replacements::between(&batches, packer.finish()?, start, partition.clean.end);
+        Ok(Step::Continue)
     }
 
     /// Takes the reply to the command of the last step.

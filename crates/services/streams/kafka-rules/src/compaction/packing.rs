@@ -9,8 +9,11 @@ use synod_kafka_wire::records::{BatchBuilder, Codec, Record, Sequence};
 use synod_mvcc::DatedBatch;
 use synod_partitions::{Batch, RECORDS_MAX};
 
-/// Batches are joined up to this size before compression: far below what consumers fetch at a time. None is split.
+/// Batches are joined up to this size before compression: far below what consumers fetch at a time.
 const JOINED_BYTES_MAX: usize = 64 << 10;
+
+/// A batch of more stored bytes is split into some of about [`JOINED_BYTES_MAX`]. Each removal of a record rewrites its whole batch.
+const UNSPLIT_BYTES_MAX: usize = 2 * JOINED_BYTES_MAX;
 
 /// A joined batch expires with its newest record. So only those are joined that arrived within the same such part of `retention.ms`.
 const RETENTION_PARTS: u64 = 8;
@@ -29,6 +32,38 @@ pub(super) struct Survivors<'a> {
 impl Survivors<'_> {
     fn append_time_ms(&self) -> Option<i64> {
         self.source.batch.has_append_time().then(|| self.source.batch.max_timestamp_ms())
+    }
+
+    /// Builds a batch of some of the records.
+    fn batch_of(&self, records: &[(i64, Record)]) -> Result<DatedBatch, Error> {
+        let (first_offset, mut builder) = (records[0].0, BatchBuilder::default());
+        for (offset, record) in records {
+            builder.push_at(
+                (offset - first_offset).try_into().expect("a batch has fewer than 2²⁴ offsets"),
+                record,
+            );
+        }
+        let batch = Batch::stored(builder.finish(self.codec, Sequence::NONE));
+        let batch = batch.map_err(|it| Error::new(ErrorCode::INVALID_RECORD, it.to_string()))?;
+        let batch =
+            self.append_time_ms().map(|it| batch.with_max_timestamp(it, true)).unwrap_or(batch);
+        let has_tombstone = records.iter().any(|(_, it)| it.key.is_some() && it.value.is_none());
+        let tombstones_since_ms = self.tombstones_since_ms.filter(|_| has_tombstone);
+        Ok(DatedBatch { first_offset, tombstones_since_ms, batch, ..*self.source })
+    }
+
+    /// Builds one batch of all records, or several if that is large and they compress about as well.
+    fn batches(&self) -> Result<Vec<DatedBatch>, Error> {
+        let whole = self.batch_of(&self.records)?;
+        let whole_bytes = whole.batch.bytes().len();
+        if !(UNSPLIT_BYTES_MAX..BATCH_BYTES_MAX / 2).contains(&whole_bytes) {
+            return Ok(vec![whole]);
+        }
+        let count = self.records.len().div_ceil(whole_bytes / JOINED_BYTES_MAX);
+        let parts = self.records.chunks(count).map(|records| self.batch_of(records));
+        let parts = parts.collect::<Result<Vec<_>, _>>()?;
+        let bytes: usize = parts.iter().map(|it| it.batch.bytes().len()).sum();
+        Ok(if bytes <= whole_bytes + whole_bytes / 8 { parts } else { vec![whole] })
     }
 
     /// About their size in a batch.
@@ -97,21 +132,9 @@ impl<'a> Packer<'a> {
         let Some((kept, _)) = self.open.take() else { return Ok(()) };
         if kept.is_unchanged {
             self.packed.push(kept.source.clone());
-            return Ok(());
+        } else {
+            self.packed.extend(kept.batches()?);
         }
-        let (first_offset, mut builder) = (kept.records[0].0, BatchBuilder::default());
-        for (offset, record) in &kept.records {
-            builder.push_at(
-                (offset - first_offset).try_into().expect("a batch has fewer than 2²⁴ offsets"),
-                record,
-            );
-        }
-        let batch = Batch::stored(builder.finish(kept.codec, Sequence::NONE));
-        let batch = batch.map_err(|it| Error::new(ErrorCode::INVALID_RECORD, it.to_string()))?;
-        let batch =
-            kept.append_time_ms().map(|it| batch.with_max_timestamp(it, true)).unwrap_or(batch);
-        let tombstones_since_ms = kept.tombstones_since_ms;
-        self.packed.push(DatedBatch { first_offset, tombstones_since_ms, batch, ..*kept.source });
         Ok(())
     }
 }

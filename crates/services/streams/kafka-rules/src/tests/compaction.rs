@@ -175,6 +175,39 @@ fn more_keys_than_fit_take_several_rounds_and_unchanged_batches_no_command() {
 }
 
 #[test]
+fn updates_rewrite_only_the_batches_of_their_keys() {
+    let mut space = Space::new();
+    let value = "x".repeat(1000);
+    space.write(1, &Vec::from_iter((0..900).map(|key| format!("{key}={value}"))).join(" "));
+    space.round(&EAGER, 9, usize::MAX);
+    space.write(10, "3=new 500=new");
+    let mut round = space.due(&EAGER, 20, usize::MAX).unwrap();
+    let mut written_bytes = 0;
+    while let Some(command) = space.next_command(&mut round) {
+        written_bytes += command.encode().len();
+        round.note_reply(&space.try_apply(&command).unwrap());
+    }
+    assert!(written_bytes < 220_000, "{written_bytes} bytes for two updates");
+    let contents = space.contents().replace(&value, "old");
+    let messages = Vec::from_iter(contents.split(' ').filter(|word| *word != "|"));
+    let kept = (0..900).filter(|key| ![3, 500].contains(key)).map(|key| format!("{key}:{key}=old"));
+    assert_eq!(messages, Vec::from_iter(kept.chain(["900:3=new".into(), "901:500=new".into()])));
+}
+
+#[test]
+fn a_trickle_takes_few_rounds_and_no_message_outlasts_the_longest_lag() {
+    let (mut space, settings) = (Space::new(), [("max.compaction.lag.ms", "60000")]);
+    let mut rounds = 0;
+    for second in 0..600 {
+        space.write(1000 * second, "a=1");
+        rounds += usize::from(space.round(&settings, 1000 * second, 9).is_some());
+        let dirty_start = space.0.reader().partition(FIRST).unwrap().dirty_start();
+        assert!(second - dirty_start < 60, "the message of second {dirty_start} is late");
+    }
+    assert!(rounds <= 14, "{rounds} rounds in ten minutes");
+}
+
+#[test]
 fn retention_by_time_and_size_applies_to_the_clean_section() {
     let (mut data, kept) =
         (Space::new(), [("cleanup.policy", "compact,delete"), ("retention.ms", "800")]);
