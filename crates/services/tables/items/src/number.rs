@@ -106,6 +106,24 @@ impl Number {
             );
         }
     }
+
+    /// Takes what [`Number::write_key`] has written from the beginning of `key`.
+    pub(crate) fn read_key(key: &mut &[u8]) -> Option<Self> {
+        let (is_negative, mask) = match key.split_off_first()? {
+            1 => (true, 0xff),
+            2 => return Some(Self::default()),
+            3 => (false, 0),
+            _ => return None,
+        };
+        let mut exponent = i64::from(key.split_off_first()? ^ mask) + MAGNITUDES.start() + 1;
+        let mut coefficient = 0_u128;
+        while let digit @ 1.. = key.split_off_first()? ^ mask {
+            let digit = char::from(digit).to_digit(10)?;
+            coefficient = coefficient.checked_mul(10)?.checked_add(digit.into())?;
+            exponent -= 1;
+        }
+        Self::new(is_negative, coefficient, exponent).ok()
+    }
 }
 
 impl From<u64> for Number {

@@ -33,6 +33,18 @@ proptest! {
     }
 
     #[test]
+    fn keys_give_their_values_back(whole in whole(), exponent in -130..=88, text in "[\0-\x03ÿ]{0,3}") {
+        let number = Value::Number(number(&format!("{whole}e{exponent}")));
+        let values = [Value::Binary(text.clone().into()), number, Value::String(text)];
+        let keys = values.each_ref().map(key).concat();
+        let mut rest = &keys[..];
+        for value in values {
+            prop_assert_eq!(Value::read_key(value.scalar().unwrap(), &mut rest), Some(value));
+        }
+        prop_assert!(rest.is_empty());
+    }
+
+    #[test]
     fn keys_keep_order_and_prefixes(one in "[\0-\x03ÿ]{0,3}", other in "[\0-\x03ÿ]{0,3}") {
         let (a, b, mut prefix) = (Value::String(one.clone()), Value::String(other.clone()), Vec::new());
         b.write_key_prefix(&mut prefix);

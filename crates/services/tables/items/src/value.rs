@@ -114,6 +114,21 @@ impl Value {
         out.push(0);
     }
 
+    /// Takes what [`Value::write_key`] has written from the beginning of `key`. `None` if that is no value of this kind.
+    pub fn read_key(kind: Scalar, key: &mut &[u8]) -> Option<Self> {
+        if kind == Scalar::N {
+            return Number::read_key(key).map(Self::Number);
+        }
+        let mut bytes = Vec::new();
+        while let byte @ 1.. = *key.split_off_first()? {
+            bytes.push(if byte == 1 { key.split_off_first()?.checked_sub(1)? } else { byte });
+        }
+        match kind {
+            Scalar::S => String::from_utf8(bytes).ok().map(Self::String),
+            _ => Some(Self::Binary(bytes.into())),
+        }
+    }
+
     /// Appends what the keys of all strings or binary values that begin with this one have in common.
     pub fn write_key_prefix(&self, out: &mut Vec<u8>) {
         for &byte in self.bytes().unwrap_or_default() {

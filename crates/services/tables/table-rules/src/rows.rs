@@ -5,11 +5,11 @@ use crate::host::writers_of;
 use crate::layout::{self, INDEX_ENTRY, OWNERSHIP};
 use crate::limits::{PAGE_BYTES_MAX, ROWS_MAX};
 use crate::table::Ownership;
-use crate::{Error, Hashes, Request, Result, Session};
+use crate::{Error, Hashes, Index, IndexKind, Request, Result, Session, Table};
 use bytes::Bytes;
 use synod_consensus::GroupId;
 use synod_items::codec::Field;
-use synod_items::fields;
+use synod_items::{Item, fields};
 use synod_mvcc::{KeyValue, Reader, Revision, TransactionId};
 
 /// What to read in one group.
@@ -31,7 +31,7 @@ fields!(RowRange: start, end, hashes, is_descending, limit, bytes_max, revision)
 /// The beginning of a [`RowRange`].
 #[derive(Clone, Debug, Default)]
 pub struct Rows {
-    /// The key of each item or index entry, and the item.
+    /// The key of each item or index entry, and the item. Of a global index, only the attributes that it projects.
     pub rows: Vec<(Bytes, Bytes)>,
     /// The last key that was visited, unless the range has ended.
     pub(crate) last: Option<Bytes>,
@@ -126,7 +126,8 @@ impl RowRange {
         Ok(Vec::from_iter(owners))
     }
 
-    fn check_ownership(&self, state: &Reader, group: GroupId) -> Result<()> {
+    /// The table, if this group owns the range.
+    fn owned_table(&self, state: &Reader, group: GroupId) -> Result<Table> {
         let record = stored(state, &layout::key(OWNERSHIP, layout::table_of(&self.start)))?
             .ok_or(Error::Misrouted)?;
         let table = Ownership::decode(record.value)?.table;
@@ -135,10 +136,15 @@ impl RowRange {
         };
         let has_index = !self.is_of_index()
             || table.indexes.iter().any(|it| it.id == layout::hash_of(&self.start));
-        if has_index && self.hashes.iter().all(owns) { Ok(()) } else { Err(Error::Misrouted) }
+        if has_index && self.hashes.iter().all(owns) { Ok(table) } else { Err(Error::Misrouted) }
     }
 
-    fn item_at(&self, state: &Reader, found: &KeyValue) -> Result<Option<Bytes>> {
+    fn item_at(
+        &self,
+        state: &Reader,
+        table: Option<&Table>,
+        found: &KeyValue,
+    ) -> Result<Option<Bytes>> {
         if !self.is_of_index() {
             return Ok(Some(found.value.clone()));
         }
@@ -152,21 +158,39 @@ impl RowRange {
                     .into(),
             )
         };
-        Ok(Some(stored(state, &key)?.ok_or_else(missing)?.value))
+        let item = || Ok::<_, Error>(stored(state, &key)?.ok_or_else(missing)?.value);
+        let Some((table, index, included)) = table.and_then(|table| self.projection(table)) else {
+            return item().map(Some);
+        };
+        let projected = if included.is_empty() {
+            index.keys_in(&found.key, &table.key).ok_or_else(missing)?
+        } else {
+            let is_projected = |name: &str| {
+                table.key.has(name) || index.key.has(name) || included.iter().any(|it| it == name)
+            };
+            Item::decode(item()?)?.only(is_projected)
+        };
+        Ok(Some(projected.encode()))
+    }
+
+    /// The index of the range, and what it includes, if its queries can use only some attributes. Those of a local index can use all.
+    fn projection<'a>(&self, table: &'a Table) -> Option<(&'a Table, &'a Index, &'a [String])> {
+        let index = table.indexes.iter().find(|it| it.id == layout::hash_of(&self.start))?;
+        let included = index.included.as_deref().filter(|_| index.kind == IndexKind::Global)?;
+        Some((table, index, included))
     }
 
     fn read(&self, state: &Reader, group: GroupId) -> Result<Rows> {
-        if self.revision.is_none() {
-            self.check_ownership(state, group)?;
-        }
+        let table = self.revision.is_none().then(|| self.owned_table(state, group)).transpose()?;
         let (mut read, mut visited, mut bytes, mut failure) = (Rows::default(), 0, 0, None);
         state.walk(
             self.start.clone()..self.end.clone(),
             self.revision.map_or(state.revision(), Revision),
             self.is_descending,
             &mut |found| {
-                if let Ok(Some(item)) =
-                    self.item_at(state, found).map_err(|error| failure = Some(error))
+                if let Ok(Some(item)) = self
+                    .item_at(state, table.as_ref(), found)
+                    .map_err(|error| failure = Some(error))
                 {
                     bytes += found.key.len() + item.len();
                     read.rows.push((found.key.clone(), item));

@@ -68,6 +68,15 @@ impl KeySchema {
         Ok(())
     }
 
+    /// Takes the values that [`KeySchema::key`] has written behind its prefix from the beginning of `place`.
+    fn read(&self, place: &mut &[u8]) -> Option<Vec<(String, Value)>> {
+        place.split_off(..size_of::<u64>())?;
+        let read = |Attribute { name, kind }: &Attribute| {
+            Some((name.clone(), Value::read_key(*kind, place)?))
+        };
+        self.0.iter().map(read).collect()
+    }
+
     pub(crate) fn key(&self, prefix: &[u8], item: &Item) -> Result<Vec<u8>, Invalid> {
         let mut key = Vec::with_capacity(64);
         key.extend(prefix);
@@ -127,6 +136,13 @@ impl Index {
         entry.extend(own);
         entry.extend(u16::try_from(own.len()).ok()?.to_be_bytes());
         Some(entry.into())
+    }
+
+    /// The attributes that an entry has in its key: those of this index's key, and of the table's. `None` if it is damaged.
+    pub(crate) fn keys_in(&self, entry: &[u8], table: &KeySchema) -> Option<Item> {
+        let mut places = entry.get(PREFIX_BYTES + size_of::<u64>()..)?;
+        let own = self.key.read(&mut places)?;
+        Some(own.into_iter().chain(table.read(&mut places)?).collect())
     }
 }
 
