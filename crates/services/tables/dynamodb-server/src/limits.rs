@@ -30,5 +30,8 @@ pub(crate) const TAG_CHARS_MAX: (usize, usize) = (128, 256);
 /// A parsed request takes up to about so many times the memory of its text, if that consists of tiny values.
 pub(crate) const PARSED_FACTOR: usize = 8;
 
+/// A read has each item so many times in memory: stored, decoded, and as text.
+pub(crate) const ITEM_COPIES: usize = 3;
+
 /// The characters of an error's text, which may quote the request.
 pub(crate) const MESSAGE_CHARS_MAX: usize = 3000;

@@ -2,7 +2,7 @@
 
 use crate::error::Result;
 use crate::legacy;
-use crate::limits::{BATCH_BYTES_MAX, BATCH_READS_MAX, SEGMENTS_MAX};
+use crate::limits::{BATCH_BYTES_MAX, BATCH_READS_MAX, ITEM_COPIES, SEGMENTS_MAX};
 use crate::parameters::{Few, Parameters, TableName, required, unsupported};
 use crate::reply::{Detail, Reply, decode, push, read_units, without_nulls};
 use crate::service::Call;
@@ -12,6 +12,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use synod_auth::TableUse;
+use synod_items::limits::ITEM_BYTES_MAX;
 use synod_items::{Item, Placeholders, Projection, ensure, invalid};
 use synod_table_rules::limits::{TRANSACTION_BYTES_MAX, TRANSACTION_ITEMS_MAX};
 use synod_table_rules::{
@@ -88,10 +89,12 @@ pub(crate) async fn batch(
         keys.len() <= BATCH_READS_MAX,
         "Too many items requested for the BatchGetItem call: at most {BATCH_READS_MAX}"
     );
+    call.memory.limit_to(keys.len() * ITEM_COPIES * ITEM_BYTES_MAX).await;
     let mut responses: BTreeMap<_, _> =
         tables.values().map(|it| (it.0.clone(), Vec::new())).collect();
     let (user, mut used, mut total) = (call.user(tables.keys()), Vec::new(), 0);
     'reading: while let rest @ [_, ..] = &keys[used.len()..] {
+        call.memory.keep(total).await;
         for (stored, (table, _)) in call
             .tables
             .run(&user, &needs_to_read(rest), |it| it.get(rest))
@@ -138,6 +141,7 @@ pub(crate) async fn transaction(
         keys.push((wanted.table()?, required(&mut wanted.key, "Key")?));
         views.push(View::of(wanted)?);
     }
+    call.memory.limit_to(keys.len() * ITEM_COPIES * ITEM_BYTES_MAX).await;
     let found = call
         .tables
         .run(&call.user(keys.iter().map(|it| &it.0)), &needs_to_read(&keys), |it| {

@@ -2,7 +2,7 @@
 
 use crate::authentication::authenticate;
 use crate::error::{Error, Result};
-use crate::limits::{BATCH_BYTES_MAX, DEFINITION_BYTES_MAX, PARSED_FACTOR};
+use crate::limits::{BATCH_BYTES_MAX, DEFINITION_BYTES_MAX, ITEM_COPIES, PARSED_FACTOR};
 use crate::parameters::parse;
 use crate::{reads, settings, tables, transactions, writes};
 use bytes::Bytes;
@@ -23,7 +23,7 @@ use synod_items::{ensure, invalid};
 use synod_memory::{Pool, Reservation, WAIT_TIMEOUT};
 use synod_table_rules::Error as TableError;
 use synod_table_rules::limits::{PAGE_BYTES_MAX, TRANSACTION_BYTES_MAX};
-use synod_table_server::Tables;
+use synod_table_server::{ReadMemory, Tables};
 use tokio::time::timeout;
 use tonic::body::Body;
 
@@ -52,8 +52,8 @@ static OPERATIONS: &[Operation] = operations! {
     PutItem, Some(0), writes::put_item;
     UpdateItem, Some(0), writes::update_item;
     DeleteItem, Some(0), writes::delete_item;
-    Query, Some(3 * PAGE_BYTES_MAX), reads::query;
-    Scan, Some(3 * PAGE_BYTES_MAX), reads::scan;
+    Query, Some(ITEM_COPIES * PAGE_BYTES_MAX), reads::query;
+    Scan, Some(ITEM_COPIES * PAGE_BYTES_MAX), reads::scan;
     BatchGetItem, Some(BATCH_BYTES_MAX), reads::batch;
     BatchWriteItem, Some(0), writes::batch;
     TransactGetItems, Some(TRANSACTION_BYTES_MAX), reads::transaction;
@@ -73,6 +73,7 @@ static OPERATIONS: &[Operation] = operations! {
 /// A request whose sender is known.
 pub(crate) struct Call<'a> {
     pub(crate) tables: &'a Tables,
+    pub(crate) memory: &'a ReadMemory,
     /// The region that the client believes in. It only appears in ARNs.
     pub(crate) region: String,
     user: Access,
@@ -197,14 +198,14 @@ impl Service {
             )
         };
         ensure!(declared <= bytes_max, "{}", refused());
-        let mut memory = reserve(&self.frontend.memory.dynamodb_requests, declared).await?;
+        let mut body_memory = reserve(&self.frontend.memory.dynamodb_requests, declared).await?;
         let text = timeout(BODY_TIMEOUT, Limited::new(body, bytes_max).collect())
             .await
             .ok()
             .and_then(|it| it.ok())
             .ok_or_else(refused)?
             .to_bytes();
-        memory.resize(text.len());
+        body_memory.resize(text.len());
         // Only now, so that the connection stays usable.
         let (operation, pool) = (operation?, &self.frontend.memory.dynamodb_responses);
         if self.availability.is_unable() {
@@ -217,13 +218,13 @@ impl Service {
                 .await
                 .map_err(|_| TableError::Overloaded)?;
         }
-        let _parsed =
-            reserve(pool, PARSED_FACTOR * text.len() + operation.read_bytes.unwrap_or(0)).await?;
-        (operation.run)(
-            &Call { tables: &self.tables, region, user, frontend: &self.frontend, seen },
-            &text,
-        )
-        .await
+        let read_bytes = operation.read_bytes.unwrap_or(0);
+        let memory =
+            Arc::new(ReadMemory::reserve(pool, PARSED_FACTOR * text.len(), read_bytes).await?);
+        let reading = (read_bytes > 0).then(|| self.tables.with_memory(Arc::clone(&memory)));
+        let tables = reading.as_ref().unwrap_or(&self.tables);
+        let call = Call { tables, memory: &memory, region, user, frontend: &self.frontend, seen };
+        (operation.run)(&call, &text).await
     }
 
     fn response(&self, status: StatusCode, text: Vec<u8>) -> Response<Body> {

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
 use bytes::Bytes;
+use futures::future::join_all;
 use http::{Request, StatusCode};
 use http_body_util::{BodyExt, Full};
 use serde_json::{Value, json};
@@ -10,6 +11,7 @@ use std::time::Duration;
 use synod_dynamodb_server::http_service;
 use synod_frontend::Frontend;
 use synod_frontend::http::Services;
+use synod_memory::Pool;
 use synod_memory_cluster::MemoryCluster;
 use synod_table_rules::TABLES;
 use synod_table_server::{GROUP_BYTES_DEFAULT, Tables};
@@ -34,6 +36,8 @@ struct Fixture {
     services: Vec<Services>,
     /// The tables through member 2, which no test pauses.
     tables: Tables,
+    /// The memory for the responses of member 2.
+    responses: Pool,
     /// Dropping it would tell the services to stop.
     _closer: watch::Sender<bool>,
 }
@@ -45,15 +49,18 @@ impl Fixture {
         let closer = watch::Sender::new(false);
         let mut services = Vec::new();
         let mut all_tables = Vec::new();
+        let mut pools = Vec::new();
         for member in cluster.members() {
             let tables = Tables::new(&member.access_control(), member.peers(), GROUP_BYTES_DEFAULT);
             tokio::spawn(tables.clone().run_tasks());
             let frontend = Frontend::new(member.access_control(), closer.subscribe().into());
+            pools.push(frontend.memory.dynamodb_responses.clone());
             let counters = frontend.metrics.add_protocol("dynamodb");
             services.push(http_service(frontend, tables.clone(), counters));
             all_tables.push(tables);
         }
-        let fixture = Self { cluster, services, tables: all_tables.remove(2), _closer: closer };
+        let (tables, responses) = (all_tables.remove(2), pools.remove(2));
+        let fixture = Self { cluster, services, tables, responses, _closer: closer };
         fixture.create_account(CHECKING, 100).await;
         fixture.create_account(SAVINGS, 0).await;
         // All replicas learn that the tables were created.
@@ -218,4 +225,30 @@ async fn a_token_commits_once_across_a_change_of_leader_and_is_free_after_a_year
     fixture.cluster.step_time(YEAR);
     fixture.transact(2, &other).await.unwrap();
     assert_eq!(fixture.balances().await, [70, 30]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn reads_that_wait_for_a_leader_leave_their_memory_to_others() {
+    let fixture = Fixture::start().await;
+    fixture.elect(0);
+    fixture.cluster.pause(0);
+    let reads = [
+        ("BatchGetItem", json!({ "RequestItems": { CHECKING: { "Keys": [key()] } } })),
+        ("Scan", json!({ "TableName": CHECKING })),
+        (
+            "TransactGetItems",
+            json!({ "TransactItems": [{ "Get": { "TableName": CHECKING, "Key": key() } }] }),
+        ),
+    ];
+    let many = reads.iter().cycle().take(300);
+    let reading = join_all(many.map(|(operation, body)| fixture.call(2, operation, body)));
+    let observing = async {
+        sleep(2000 * MILLISECOND).await;
+        assert_eq!(fixture.responses.used_bytes(), 0);
+        fixture.cluster.resume();
+    };
+    let (responses, ()) = tokio::join!(reading, observing);
+    for response in responses {
+        assert!(response.unwrap().to_string().contains(r#""balance":{"N":"100"}"#));
+    }
 }

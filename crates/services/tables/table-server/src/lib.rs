@@ -5,6 +5,7 @@
 //! | authorize a client's request | [`Tables::run`], `rights` |
 //! | reach the groups, and the other nodes | `node`, `peers` |
 //! | combine the writes of a group into few entries | `queue` |
+//! | hold the memory of a read only while it can be answered | `read_memory` |
 //! | run the background work of leaders, and report on it | `upkeep`, `findings`, `metrics` |
 //! | keep revisions readable for SQL and feeds | `snapshot`, `holds` |
 //!
@@ -25,11 +26,13 @@ mod metrics;
 mod node;
 mod peers;
 mod queue;
+mod read_memory;
 mod rights;
 mod snapshot;
 mod upkeep;
 
 pub use limits::GROUP_BYTES_DEFAULT;
+pub use read_memory::ReadMemory;
 pub use rights::{needs_for, needs_to_read, needs_to_write};
 pub use snapshot::Snapshot;
 
@@ -66,6 +69,12 @@ impl Tables {
     /// timer while the cluster has never had a table.
     pub async fn run_tasks(self) {
         tokio::join!(self.node.serve_peers(), upkeep::run(&self.node));
+    }
+
+    /// The same tables for one read, which gives `memory` back to its pool while it waits for a group.
+    #[must_use]
+    pub fn with_memory(&self, memory: Arc<ReadMemory>) -> Self {
+        Self { node: self.node.with_memory(memory) }
     }
 
     /// A session for the node's own requests, which need no rights.

@@ -4,6 +4,7 @@ use crate::holds::Holds;
 use crate::limits::READERS_MAX;
 use crate::metrics::Counters;
 use crate::queue::Queues;
+use crate::read_memory::ReadMemory;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use std::collections::BTreeMap;
@@ -28,6 +29,8 @@ pub(crate) struct Node {
     pub(crate) shared: Arc<Shared>,
     /// Set in the background work of a leader: it fences the proposals to the group that it leads.
     leader: Option<Arc<Leader>>,
+    /// Set in a client's read.
+    memory: Option<Arc<ReadMemory>>,
 }
 
 /// What all requests and tasks of a node's tables share.
@@ -90,12 +93,24 @@ impl Node {
             readers: Semaphore::new(READERS_MAX),
             started: Instant::now(),
         };
-        Self { shared: Arc::new(shared), leader: None }
+        Self { shared: Arc::new(shared), leader: None, memory: None }
     }
 
     /// This node for the background work of `leader`. Its group refuses the proposals once the term is over.
     pub(crate) fn fenced_by(&self, leader: Leader) -> Self {
-        Self { shared: Arc::clone(&self.shared), leader: Some(Arc::new(leader)) }
+        Self { leader: Some(Arc::new(leader)), ..self.clone() }
+    }
+
+    pub(crate) fn with_memory(&self, memory: Arc<ReadMemory>) -> Self {
+        Self { memory: Some(memory), ..self.clone() }
+    }
+
+    /// Waits for the memory of a read that is about to get a response.
+    pub(crate) async fn regain_memory(&self) -> Result<()> {
+        match &self.memory {
+            Some(memory) => memory.regain().await,
+            None => Ok(()),
+        }
     }
 
     pub(crate) fn environment(&self) -> &Environment {
@@ -140,7 +155,12 @@ impl Cluster for Node {
     }
 
     fn sleep(&self, duration: Duration) -> BoxFuture<'_, ()> {
-        Box::pin(tokio::time::sleep(duration))
+        Box::pin(async move {
+            if let Some(memory) = &self.memory {
+                memory.release().await;
+            }
+            tokio::time::sleep(duration).await;
+        })
     }
 
     fn offload(&self, work: Box<dyn FnOnce() + Send>) -> BoxFuture<'_, ()> {
@@ -192,6 +212,13 @@ impl Cluster for Node {
         wanted: BTreeMap<GroupId, Wanted>,
     ) -> BoxFuture<'_, Result<BTreeMap<GroupId, Snapshot>>> {
         Box::pin(async move {
+            if self.memory.is_some() {
+                // The read would wait for a group without a leader, and keep its memory meanwhile.
+                for group in wanted.keys() {
+                    self.route(*group).await?;
+                }
+                self.regain_memory().await?;
+            }
             let transactions = self.shared.meta.authorized_transactions().map_err(unavailable)?;
             let snapshots = transactions.read(wanted).await.map_err(unavailable)?;
             snapshots.map_err(|(_group, reason)| reason.into())

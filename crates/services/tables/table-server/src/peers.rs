@@ -33,7 +33,7 @@ impl Message {
 }
 
 /// The way from this node to a group.
-struct Route {
+pub(crate) struct Route {
     leader: StoreId,
     /// Whether this node has a replica of the group, and is not its leader.
     is_follower: bool,
@@ -52,7 +52,7 @@ impl Node {
     }
 
     /// Fails unless this node reaches a leader of the group.
-    async fn route(&self, group: GroupId) -> Result<Route> {
+    pub(crate) async fn route(&self, group: GroupId) -> Result<Route> {
         // After a recovery, the catalog may name a group that is gone.
         let route = self.shared.meta.route(group).await.map_err(unavailable)?;
         let Some(leader) = route.leader.filter(|leader| route.reachable.contains(leader)) else {
@@ -71,6 +71,7 @@ impl Node {
         request: Request,
     ) -> Result<Bytes> {
         let route = self.route(group).await?;
+        self.regain_memory().await?;
         if route.is_follower && request.needs_confirmation() && self.catches_up_soon(group).await {
             return serve(self.session_at(rights), group, request).await;
         }
