@@ -23,12 +23,29 @@ pub(crate) fn cgroup_bytes() -> Option<u64> {
     cgroup_limit(|path| read_to_string(path).unwrap_or_default())
 }
 
+/// The lowest limit of this process's cgroup and its parents. Above `memory.high`, the kernel slows a process down to a halt.
 fn cgroup_limit(read: impl Fn(&Path) -> String) -> Option<u64> {
-    let (groups, root) = (read(Path::new("/proc/self/cgroup")), Path::new("/sys/fs/cgroup"));
-    let own = groups.lines().find_map(|line| line.strip_prefix("0::/")).unwrap_or_default();
-    let version_2 = Path::new(own).ancestors().map(|group| root.join(group).join("memory.max"));
-    let files = version_2.chain([root.join("memory/memory.limit_in_bytes")]);
-    files.filter_map(|file| read(&file).trim().parse().ok()).min()
+    let groups = read(Path::new("/proc/self/cgroup"));
+    let mut files = Vec::new();
+    for (controller, names) in
+        [("", &["memory.max", "memory.high"][..]), ("memory", &["memory.limit_in_bytes"])]
+    {
+        let root = Path::new("/sys/fs/cgroup").join(controller);
+        // A container sees its own cgroup at the root, whatever its path is.
+        for group in Path::new(own_group(&groups, controller)).ancestors() {
+            files.extend(names.iter().map(|name| root.join(group).join(name)));
+        }
+    }
+    files.iter().filter_map(|file| read(file).trim().parse().ok()).min()
+}
+
+/// The path of this process's cgroup for a controller of version 1, or in version 2 for an empty name.
+fn own_group<'a>(groups: &'a str, controller: &str) -> &'a str {
+    let path_in = |line: &'a str| {
+        let (controllers, path) = line.split_once(':')?.1.split_once(":/")?;
+        controllers.split(',').any(|name| name == controller).then_some(path)
+    };
+    groups.lines().find_map(path_in).unwrap_or_default()
 }
 
 fn field_bytes(path: &str, name: &str) -> Option<u64> {
@@ -52,6 +69,22 @@ mod tests {
             })
         };
         assert_eq!((limit_with("4096\n"), limit_with("max\n")), (Some(4096), None));
+    }
+
+    #[test]
+    fn every_kind_of_limit_counts() {
+        for (groups, file) in [
+            ("0::/a/b\n", "a/b/memory.high"),
+            ("5:cpu:/c\n4:blkio,memory:/a/b\n0::/\n", "memory/a/memory.limit_in_bytes"),
+            ("4:memory:/docker/1f\n", "memory/memory.limit_in_bytes"),
+        ] {
+            let read = |path: &Path| match path.strip_prefix("/sys/fs/cgroup") {
+                Ok(found) if found == Path::new(file) => "4096\n".into(),
+                Ok(_) => "max\n".into(),
+                Err(_) => groups.into(),
+            };
+            assert_eq!(cgroup_limit(read), Some(4096), "{file}");
+        }
     }
 
     #[cfg(target_os = "linux")]
