@@ -13,6 +13,12 @@ const OPEN_FILES_MIN: usize = 256;
 /// connections to other nodes and from monitoring, and 48 for the store of chunks.
 const OTHER_FILES_MAX: usize = 128 + 48;
 
+/// Under a high limit, the engine gets one of so many parts. It has to open other files again for each read.
+const ENGINE_PARTS: usize = 64;
+
+/// Enough for the files of half a terabyte.
+const ENGINE_FILES_MAX: usize = 8192;
+
 /// The number of files that this process may open.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct OpenFiles(usize);
@@ -39,7 +45,8 @@ impl OpenFiles {
 
     /// How many files the engine may keep open.
     pub(crate) fn of_engine(self) -> usize {
-        (self.0 / 4).min(OPEN_FILES_DEFAULT)
+        let share = (self.0 / ENGINE_PARTS).clamp(OPEN_FILES_DEFAULT, ENGINE_FILES_MAX);
+        share.min(self.0 / 4)
     }
 
     /// The descriptors that clients may use: at least half.
@@ -61,7 +68,8 @@ mod tests {
         };
         assert_eq!(divided(256), (64, DescriptorLimit::before(128)));
         assert_eq!(divided(1024), (256, DescriptorLimit::before(592)));
-        assert_eq!(divided(usize::MAX), (256, DescriptorLimit::NONE));
+        assert_eq!(divided(65_536).0, 1024);
+        assert_eq!(divided(usize::MAX), (8192, DescriptorLimit::NONE));
         assert!(OpenFiles::of_limit(255).unwrap_err().contains("LimitNOFILE"));
     }
 }

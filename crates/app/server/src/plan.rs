@@ -79,7 +79,8 @@ pub struct Plan {
     pub(crate) pacing: PacerOptions,
     /// What is left of `--memory-bytes` beside SQL and MapReduce.
     pub(crate) memory: Budget,
-    pub(crate) tuning: Tuning,
+    /// The settings that affect only speed, memory and disk space.
+    pub tuning: Tuning,
     pub(crate) timing: Timing,
     /// How much history is kept; `None`: all.
     pub(crate) auto_compaction: Option<Retention>,

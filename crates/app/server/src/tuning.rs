@@ -29,8 +29,8 @@ enum CompressionFlag {
 /// Flags that `synod tune` searches.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct TuningFlags {
-    /// Size of the cache for the data on disk, in bytes; all key spaces share it [default: 64 MiB,
-    /// or less with --memory-bytes below 2 GiB]
+    /// Size of the cache for the data on disk, in bytes; all key spaces share it [default: 1/32
+    /// of --memory-bytes]
     #[arg(long, value_name = "BYTES")]
     #[arg(value_parser = size_between::<u64>(SIZE_BYTES_MIN, CACHE_BYTES_MAX))]
     cache_bytes: Option<u64>,
@@ -61,8 +61,9 @@ pub(crate) struct TuningFlags {
 impl TuningFlags {
     pub(crate) fn tuning(&self, memory: Budget) -> Tuning {
         let scaled = |full: u64| memory.scaled(full as usize) as u64;
+        let cache_bytes = memory.proportional(CACHE_BYTES_DEFAULT as usize) as u64;
         Tuning {
-            cache_bytes: self.cache_bytes.unwrap_or(scaled(CACHE_BYTES_DEFAULT)),
+            cache_bytes: self.cache_bytes.unwrap_or(cache_bytes),
             compression: match self.compression {
                 CompressionFlag::None => Compression::None,
                 CompressionFlag::Lz4 => Compression::Lz4,

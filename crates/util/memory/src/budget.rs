@@ -6,7 +6,7 @@ use crate::machine::{cgroup_bytes, machine_bytes};
 /// The least budget. Each pool of it holds a few of the largest ordinary requests.
 pub const BUDGET_BYTES_MIN: u64 = 256 << 20;
 
-/// From this budget on, queues and caches have their full sizes. Longer queues only add latency, and the kernel caches files.
+/// From this budget on, queues have their full sizes. Longer ones only add latency.
 const AMPLE_BYTES: u64 = 2 << 30;
 
 /// More than any machine has.
@@ -78,6 +78,13 @@ impl Budget {
     pub fn scaled(self, full: usize) -> usize {
         (full as u128 * u128::from(self.bytes.min(AMPLE_BYTES)) / u128::from(AMPLE_BYTES)) as usize
     }
+
+    /// The size of a pool or cache that has `at_ample` with the least ample budget, and grows with the budget.
+    #[must_use]
+    pub fn proportional(self, at_ample: usize) -> usize {
+        let size = at_ample as u128 * u128::from(self.bytes) / u128::from(AMPLE_BYTES);
+        usize::try_from(size).unwrap_or(usize::MAX)
+    }
 }
 
 /// The pools of a node. Clones share them.
@@ -138,7 +145,7 @@ impl Memory {
             kafka_responses: one_in(16),
             zookeeper_requests: for_writers(),
             zookeeper_responses: one_in(16),
-            uploads: for_writers(),
+            uploads: one_in(16),
             listings: one_in(32),
             postgres: one_in(16),
             dynamodb_requests: one_in(16),
@@ -150,7 +157,16 @@ impl Memory {
     #[must_use]
     pub fn of_upgraded_cluster(budget: Budget) -> Self {
         let for_clients = if budget.is_default { Budget::of(UNLIMITED_BYTES) } else { budget };
-        Self { budget, ..Self::new(for_clients) }
+        let unlimited = Self { budget, ..Self::new(for_clients) };
+        // Uploads choose the size of their chunks by it.
+        let uploads = Pool::new(unlimited.limit_for_clients(128 << 20), 0);
+        Self { uploads, ..unlimited }
+    }
+
+    /// A limit that clients can meet. It is `at_ample` with the least ample budget, and grows with the budget.
+    #[must_use]
+    pub fn limit_for_clients(&self, at_ample: usize) -> usize {
+        self.for_clients.scaled(at_ample).max(self.budget.proportional(at_ample))
     }
 
     /// All pools, with their names in metrics.
@@ -187,6 +203,17 @@ mod tests {
         assert_eq!(budget(Some(u64::MAX)), budget(None));
         assert_eq!(budget(Some(4 * GIB)), default(3 * GIB, GIB));
         assert_eq!(budget(Some(GIB / 8)), default(BUDGET_BYTES_MIN, 0));
+    }
+
+    #[test]
+    fn limits_for_clients_follow_the_budget_and_do_not_shrink_by_an_upgrade() {
+        let limits =
+            [1, 2, 16].map(|size| Memory::new(Budget::of(size * GIB)).limit_for_clients(512));
+        assert_eq!(limits, [256, 512, 4096]);
+        let upgraded =
+            |machine| Memory::of_upgraded_cluster(Budget::within(None, Some(machine * GIB)));
+        assert_eq!([2, 32].map(|machine| upgraded(machine).limit_for_clients(512)), [512, 4096]);
+        assert_eq!(upgraded(2).uploads.limit_bytes(), 128 << 20);
     }
 
     #[test]

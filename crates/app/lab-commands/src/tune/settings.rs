@@ -7,7 +7,6 @@
 use clap::{Args, Command, FromArgMatches};
 use std::collections::BTreeMap;
 use synod_consensus::Protocol;
-use synod_node::Tuning;
 use synod_server::{Plan, StartFlags};
 use synod_tune::{Choice, Setting};
 
@@ -150,11 +149,13 @@ fn start_command() -> Command {
 }
 
 fn default_of(name: &str) -> String {
+    // These depend on the machine.
+    let tuning = || plan_of(&[]).expect("a node needs no flag").tuning;
     match name {
         CONSENSUS => Protocol::default().to_string(),
-        "cache-bytes" => Tuning::default().cache_bytes.to_string(),
-        "flush-bytes" => Tuning::default().flush_bytes.to_string(),
-        APPLY_THREADS => Tuning::default().apply_threads.to_string(),
+        "cache-bytes" => tuning().cache_bytes.to_string(),
+        "flush-bytes" => tuning().flush_bytes.to_string(),
+        APPLY_THREADS => tuning().apply_threads.to_string(),
         _ => {
             let command = start_command();
             let flag = command.get_arguments().find(|flag| flag.get_long() == Some(name));
@@ -166,6 +167,10 @@ fn default_of(name: &str) -> String {
 
 /// Checks arguments as a node does.
 fn check(arguments: &[String]) -> Result<(), String> {
+    plan_of(arguments)?.objections.into_iter().next().map_or(Ok(()), Err)
+}
+
+fn plan_of(arguments: &[String]) -> Result<Plan, String> {
     let matches = start_command().try_get_matches_from(arguments);
     let flags = matches.and_then(|matches| StartFlags::from_arg_matches(&matches));
     let first_line = |error: clap::Error| {
@@ -176,8 +181,7 @@ fn check(arguments: &[String]) -> Result<(), String> {
             .trim_start_matches("error: ")
             .to_owned()
     };
-    let plan = Plan::of_flags(flags.map_err(first_line)?)?;
-    plan.objections.into_iter().next().map_or(Ok(()), Err)
+    Plan::of_flags(flags.map_err(first_line)?)
 }
 
 #[cfg(test)]

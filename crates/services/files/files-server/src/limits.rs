@@ -37,10 +37,10 @@ pub fn default_reserve_bytes(space: synod_storage::Space) -> u64 {
 /// The size of the pieces of a file whose length is not known, in bytes. Each has its own row, so a large file is spread.
 pub const STREAM_PIECE_BYTES: u64 = 1 << 30;
 
-/// The number of downloads on a node with an ample memory budget. Each holds a few hundred KiB.
+/// The number of downloads for each 2 GiB of a node's memory budget. Each holds a few hundred KiB.
 pub const DOWNLOADS_MAX: usize = 512;
 
-/// The number of pages of listings that such a node reads at a time. Each takes some MiB if its names are long.
+/// The number of pages of listings that it reads at a time, likewise. Each takes some MiB if its names are long.
 pub const LISTINGS_MAX: usize = 16;
 
 /// The memory of the chunks on their way to the stores, in bytes. It covers the time of a sync at the speed of a fast network.

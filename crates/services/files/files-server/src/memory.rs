@@ -62,8 +62,8 @@ impl Memory {
             fetching: Budget::new(FETCHING_BYTES_MAX),
             // One core stays with consensus and the other clients.
             hashing: Budget::new(cores.max(2) - 1),
-            downloads: Budget::new(of_node.for_clients.scaled(DOWNLOADS_MAX)),
-            pages: Budget::new(of_node.for_clients.scaled(LISTINGS_MAX)),
+            downloads: Budget::new(of_node.limit_for_clients(DOWNLOADS_MAX)),
+            pages: Budget::new(of_node.limit_for_clients(LISTINGS_MAX)),
             listings: of_node.listings.clone(),
         }
     }
@@ -112,7 +112,7 @@ mod tests {
 
     #[tokio::test]
     async fn hundreds_of_stalled_uploads_leave_space_for_another() {
-        let memory = Memory::new(&synod_memory::Memory::default());
+        let memory = Memory::new(&synod_memory::Memory::new(synod_memory::Budget::of(2 << 30)));
         let mut begin =
             || tokio::task::unconstrained(memory.begin_upload(u64::MAX, usize::MAX)).now_or_never();
         let stalled: Vec<_> = std::iter::from_fn(&mut begin).map(Result::unwrap).collect();

@@ -1,6 +1,7 @@
 //! The limits and intervals of Kafka's port.
 
 use std::time::Duration;
+use synod_memory::Budget;
 
 /// The limit of a frame before a login. Such frames take nothing from the pool of those who have logged in.
 pub(crate) const SMALL_FRAME_BYTES_MAX: usize = 64 << 10;
@@ -42,14 +43,23 @@ pub(crate) const CROWDED_FETCH_BYTES_MAX: usize = 256 << 10;
 /// A fetch waits no longer, whatever it asks for. The default of clients is 0.5 s.
 pub(crate) const FETCH_WAIT_MAX: Duration = Duration::from_secs(30);
 
-/// Reads that may go to the disk at a time, so that late consumers leave it to others.
-pub(crate) const DISK_READS_MAX: usize = 4;
+/// Reads that may go to the disk at a time, so that late consumers leave it to others: four, or one for each two cores.
+pub(crate) fn disk_reads_max() -> usize {
+    (cores() / 2).max(4)
+}
+
+fn cores() -> usize {
+    std::thread::available_parallelism().map_or(1, usize::from)
+}
 
 /// Scans of the housekeeping at a time. A node that takes over many groups begins one for each, just as their consumers return.
 pub(crate) const SWEEPS_MAX: usize = 2;
 
-/// Batches that are decompressed at a time. Each takes a core, and up to 128 MiB for the window of zstd.
-pub(crate) const DECOMPRESSIONS_MAX: usize = 2;
+/// Batches that are decompressed at a time. Each takes a core, and up to 128 MiB for the window of zstd. So there are two, or one
+/// for each two cores and 2 GiB of the budget.
+pub(crate) fn decompressions_max(budget: Budget) -> usize {
+    (cores() / 2).min(budget.proportional(1)).max(2)
+}
 
 /// How long a request for metadata waits for an election. Naming the next leader at once spares the client a backoff.
 pub(crate) const ELECTION_WAIT: Duration = Duration::from_millis(1500);

@@ -3,8 +3,8 @@
 use crate::blocking::BlockingWork;
 use crate::groups::Mailbox;
 use crate::limits::{
-    DECOMPRESSIONS_MAX, DISK_READS_MAX, ELECTION_POLL_INTERVAL, ELECTION_WAIT, PUBLISH_WAIT,
-    SWEEPS_MAX,
+    ELECTION_POLL_INTERVAL, ELECTION_WAIT, PUBLISH_WAIT, SWEEPS_MAX, decompressions_max,
+    disk_reads_max,
 };
 use crate::listing::Listing;
 use crate::lock;
@@ -92,6 +92,7 @@ impl Streams {
         options: StreamsOptions,
     ) -> Self {
         let meta = access_control.as_node(Context::new(GroupId::META));
+        let budget = meta.environment().memory.budget;
         Self(Arc::new(Shared {
             options,
             store: StoreId(meta.identity().member_id),
@@ -112,9 +113,9 @@ impl Streams {
             growth: Growth::default(),
             topics_confirmed_ms: 0.into(),
             compacted_bytes: 0.into(),
-            disk_reads: BlockingWork::new(DISK_READS_MAX),
+            disk_reads: BlockingWork::new(disk_reads_max()),
             sweeps: BlockingWork::new(SWEEPS_MAX),
-            decompressions: BlockingWork::new(DECOMPRESSIONS_MAX),
+            decompressions: BlockingWork::new(decompressions_max(budget)),
         }))
     }
 
