@@ -5,15 +5,21 @@
 //!
 //! # Invariants
 //! - No revision that a stream skips has an event in one of its ranges. So a compaction of these revisions cancels no watch.
-//! - All streams wake when the rights change, and when a revision cannot be looked up because it is no longer in memory.
+//! - All streams wake when the rights change, and when a revision is no longer in memory, or too large to be looked up.
 
 use super::range_index::RangeIndex;
 use super::{WatchMessage, WatchStream};
+use crate::ring::RevisionEvents;
 use crate::{KeyRange, Reader, Revision};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// The revisions that one call looks up. The host holds a lock meanwhile.
 const REVISIONS_MAX: usize = 256;
+
+/// The events and their watches that one call visits, which takes some milliseconds. Beyond that, all streams wake, and each looks for
+/// its own events.
+const VISITS_MAX: usize = 100_000;
 
 /// Names a stream in [`SleepingStreams`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -130,12 +136,7 @@ impl SleepingStreams {
         }
         if self.sleepers > 0 && reader.revision() > self.through {
             match reader.recent().get(self.through.next(), reader.revision(), REVISIONS_MAX) {
-                Some(revisions) => {
-                    for known in revisions {
-                        let keys = known.events.iter().map(|known| &known.event.key()[..]);
-                        woken.extend(self.look_up(known.revision, keys));
-                    }
-                }
+                Some(revisions) => woken.extend(self.look_up(&revisions)),
                 None => woken.extend(self.wake_all()),
             }
         }
@@ -147,29 +148,36 @@ impl SleepingStreams {
 
     /// Wakes every stream, and returns those that were asleep.
     pub fn wake_all(&mut self) -> Vec<StreamId> {
+        if self.sleepers == 0 {
+            return Vec::new();
+        }
         let mut ids = Vec::from_iter(self.streams.keys().copied());
         ids.retain(|id| self.wake(*id, self.through));
         ids
     }
 
-    fn look_up<'a>(
-        &mut self,
-        revision: Revision,
-        keys: impl Iterator<Item = &'a [u8]>,
-    ) -> Vec<StreamId> {
-        assert_eq!(revision, self.through.next(), "revisions are looked up in order");
+    fn look_up(&mut self, revisions: &[Arc<RevisionEvents>]) -> Vec<StreamId> {
         let mut woken = Vec::new();
-        for key in keys {
-            let watchers = Vec::from_iter(self.ranges.containing(key).map(|(id, _)| id));
-            for id in watchers {
-                let is_news =
-                    matches!(self.streams[&id].state, State::Asleep(sent) if sent < revision);
-                if is_news && self.wake(id, self.through) {
-                    woken.push(id);
+        let mut visits = 0;
+        for RevisionEvents { revision, events } in revisions.iter().map(Arc::as_ref) {
+            assert_eq!(*revision, self.through.next(), "revisions are looked up in order");
+            for known in events {
+                if self.sleepers == 0 || visits > VISITS_MAX {
+                    woken.extend(self.wake_all());
+                    return woken;
+                }
+                let watchers = Vec::from_iter(self.ranges.containing(known.event.key()));
+                visits += 1 + watchers.len();
+                for (id, _) in watchers {
+                    let is_news =
+                        matches!(self.streams[&id].state, State::Asleep(sent) if sent < *revision);
+                    if is_news && self.wake(id, self.through) {
+                        woken.push(id);
+                    }
                 }
             }
+            self.through = *revision;
         }
-        self.through = revision;
         woken
     }
 

@@ -168,6 +168,7 @@ impl Watches {
     pub(crate) async fn news(&mut self) -> Result<(), Status> {
         if self.is_asleep {
             self.alarm.notified().await;
+            self.changed.has_changed().map_err(|_| Error::Stopped)?;
         } else {
             self.changed.changed().await.map_err(|_| Error::Stopped)?;
         }

@@ -124,16 +124,15 @@ impl Session {
     /// Handles the first event that is ready, and returns the message that it leads to, if any.
     async fn handle_event(&mut self) -> Result<Option<pb::WatchResponse>, Status> {
         let may_receive = self.client_sends && self.watches.stream().accepts_requests();
-        let is_empty = self.watches.stream().is_empty();
         tokio::select! {
             request = self.requests.message(), if may_receive => {
                 self.handle_request(request?).await?;
             }
             // Yields to other tasks of the runtime when this one has used up its budget.
             () = consume_budget(), if self.has_messages => return self.next_message().await,
-            news = self.watches.news(), if !self.has_messages && !is_empty => {
+            news = self.watches.news(), if !self.has_messages => {
                 news?;
-                self.has_messages = true;
+                self.has_messages = !self.watches.stream().is_empty();
             }
             _ = self.progress.tick() => self.tick_progress(),
             () = &mut self.leaderless, if self.demands_leader => return Err(Error::NoLeader.into()),
