@@ -183,7 +183,7 @@ async fn concurrent_transfers_never_overdraw_while_the_leaders_change() {
             fixture.elect(member);
         }
     };
-    let (responses, ()) = tokio::join!(futures::future::join_all(transfers), elections);
+    let (responses, ()) = tokio::join!(join_all(transfers), elections);
     assert_eq!(responses.iter().filter(|response| response.is_ok()).count(), 3);
     assert_eq!(fixture.balances().await, [10, 90]);
 }

@@ -61,11 +61,12 @@ impl ReadMemory {
         held.reservation.resize(bytes);
     }
 
-    /// Waits for what was released. Another request may wait for what this one still holds, so the wait has a limit.
+    /// Waits for what was released. It holds nothing meanwhile, since it might otherwise wait for its own bytes.
     pub(crate) async fn regain(&self) -> Result<()> {
         let mut held = self.held.lock().await;
         let bytes = held.request_bytes + held.response_bytes_max;
         if held.reservation.bytes() < bytes {
+            held.reservation.resize(0);
             held.reservation = reserve_in_time(&self.pool, bytes).await?;
         }
         Ok(())
