@@ -26,7 +26,7 @@ pytestmark = [pytest.mark.alone, pytest.mark.release]
 
 # One write for each proposal, and a flush for every few writes.
 BAD_SETTINGS = {"--batch-bytes": "1", "--flush-bytes": "65536", "--cache-bytes": "65536"}
-# The default cache, and one that is larger by one or two bytes.
+# A cache of 64 MiB, and one that is larger by one or two bytes.
 NO_CHANGE = f"--vary=cache-bytes={2 ** 26 + 1},{2 ** 26 + 2}"
 # A new cluster waits for its first election. This saves the time that a search of 30 s needs for its 13 runs.
 QUICK_START = ("--", "--heartbeat-interval=40", "--election-timeout=200")
@@ -117,8 +117,8 @@ def test_regain(run: Run) -> None:
 @pytest.mark.consensus("raft")
 def test_no_change(run: Run) -> None:
     """With candidates that change nothing, at most 1 of 20 runs of 30 s claims a gain."""
-    runs = [tune(run, 30, small_workload(run), NO_CHANGE, f"--seed={run.chance.randrange(2 ** 32)}", *QUICK_START)
-            for _ in range(run.scaled(20, least=2))]
+    runs = [tune(run, 30, small_workload(run), NO_CHANGE, f"--seed={run.chance.randrange(2 ** 32)}", *QUICK_START,
+                 f"--cache-bytes={2 ** 26}") for _ in range(run.scaled(20, least=2))]
     verdicts = collections.Counter(it["verdict"] + (f" ({it['cause']})" if it["cause"] else "") for it in runs)
     run.say(", ".join(f"{count} times {verdict}" for verdict, count in verdicts.most_common()))
     expect(verdicts["gain"] <= 1, f"false gains: {[it for it in runs if it['verdict'] == 'gain']}")
