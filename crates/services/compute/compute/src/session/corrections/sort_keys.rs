@@ -42,8 +42,11 @@ impl Rewriter<'_> {
     fn with_keys_as_columns(node: LogicalPlan) -> Result<LogicalPlan> {
         let name = |position: usize| format!("__sort_key_{position}");
         let mut keys = Vec::new();
-        let node = change_keys(node, |key| {
-            if varies(key) && !matches!(key, Expr::Column(_)) {
+        let node = change_keys(node, |key, usage| {
+            // Ballista cannot partition rows that have no column left, so a constant partition needs one too.
+            let needs_column =
+                key.any_column_refs() || key.is_volatile() || usage == Usage::Partition;
+            if needs_column && !matches!(key, Expr::Column(_)) {
                 // The calls of one window must have equal keys.
                 match keys.iter().position(|it| it == key) {
                     Some(known) => *key = ident(name(known)),
@@ -81,17 +84,22 @@ impl Rewriter<'_> {
     }
 }
 
-/// Whether a key can differ between rows.
-fn varies(key: &Expr) -> bool {
-    key.any_column_refs() || key.contains_outer() || key.is_volatile()
+/// What a key is for.
+#[derive(PartialEq, Eq)]
+enum Usage {
+    Partition,
+    Order,
 }
 
-fn change_keys(mut node: LogicalPlan, mut change: impl FnMut(&mut Expr)) -> Result<LogicalPlan> {
+fn change_keys(
+    mut node: LogicalPlan,
+    mut change: impl FnMut(&mut Expr, Usage),
+) -> Result<LogicalPlan> {
     let calls = match &mut node {
         LogicalPlan::Window(it) => &mut it.window_expr[..],
         LogicalPlan::Aggregate(it) => &mut it.aggr_expr,
         LogicalPlan::Sort(sort) => {
-            sort.expr.iter_mut().for_each(|it| change(&mut it.expr));
+            sort.expr.iter_mut().for_each(|it| change(&mut it.expr, Usage::Order));
             &mut []
         }
         _ => &mut [],
@@ -101,15 +109,19 @@ fn change_keys(mut node: LogicalPlan, mut change: impl FnMut(&mut Expr)) -> Resu
         let changed = take(call).transform_down(|mut part| {
             match &mut part {
                 Expr::WindowFunction(call) => {
-                    // Ballista cannot partition rows that have no column left.
-                    call.params.partition_by.retain(varies);
-                    call.params.partition_by.iter_mut().for_each(&mut change);
-                    call.params.order_by.iter_mut().for_each(|it| change(&mut it.expr));
+                    call.params.partition_by.iter_mut().for_each(|it| change(it, Usage::Partition));
+                    call.params
+                        .order_by
+                        .iter_mut()
+                        .for_each(|it| change(&mut it.expr, Usage::Order));
                 }
                 Expr::AggregateFunction(call)
                     if !call.params.distinct && !call.func.supports_within_group_clause() =>
                 {
-                    call.params.order_by.iter_mut().for_each(|it| change(&mut it.expr));
+                    call.params
+                        .order_by
+                        .iter_mut()
+                        .for_each(|it| change(&mut it.expr, Usage::Order));
                 }
                 _ => {}
             }
