@@ -49,6 +49,8 @@ pub(super) struct Session {
     pub(super) created: BTreeMap<String, Create>,
     /// Whether this request has changed stored definitions.
     pub(super) has_stored: bool,
+    /// Whether the request asks for the types of parameters. Those beside a view's column get the type that `DESCRIBE` shows.
+    pub(super) infers_parameters: bool,
     /// The `SET` statement of each setting.
     settings: BTreeMap<String, String>,
     /// What `context` has, each with all definitions that it uses.
@@ -68,6 +70,7 @@ impl Session {
             temporary: BTreeMap::new(),
             created: BTreeMap::new(),
             has_stored: false,
+            infers_parameters: false,
             settings: BTreeMap::new(),
             loaded: BTreeMap::new(),
             loading: Vec::new(),
@@ -223,7 +226,8 @@ impl Session {
         if let LogicalPlan::Ddl(DdlStatement::CreateView(view)) = &mut plan {
             only_reads(&view.input)?;
             let typed = self.with_final_types(view.input.as_ref().clone())?;
-            with_fractions = ViewWithFractions::of(view, &typed);
+            with_fractions =
+                ViewWithFractions::of(view, &typed).filter(|_| !self.infers_parameters);
             view.input = typed.into();
         }
         self.unload(name)?;

@@ -4,6 +4,7 @@
 //! `DESCRIBE` and the catalogs show the types of `SELECT *`.
 
 use std::borrow::Cow;
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -27,7 +28,11 @@ impl ViewWithFractions {
         let has_fractions = columns.any(|(written, typed)| {
             written.data_type().is_integer() && typed.data_type().is_floating()
         });
-        has_fractions.then(|| Self {
+        // DataFusion refuses a view with a repeated name.
+        let names =
+            HashSet::<_>::from_iter(typed.schema().fields().iter().map(|field| field.name()));
+        let is_valid = names.len() == typed.schema().fields().len();
+        (has_fractions && is_valid).then(|| Self {
             written: view.input.as_ref().clone(),
             typed: ViewTable::new(typed.clone(), view.definition.clone()),
         })

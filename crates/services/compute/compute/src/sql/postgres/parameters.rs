@@ -63,6 +63,7 @@ async fn planned_types(
     mut statement: Statement,
     client: &PostgresStatement,
 ) -> Result<Types, Error> {
+    session.infers_parameters = true;
     super::adapt(session, &mut statement, client).await?;
     session.context.register_udf(marker::function());
     operators::register(&session.context);
