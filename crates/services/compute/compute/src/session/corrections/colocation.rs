@@ -9,6 +9,7 @@ use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::error::Result;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
+use datafusion::physical_plan::union::{InterleaveExec, UnionExec};
 use datafusion::physical_plan::{
     Distribution, ExecutionPlan, ExecutionPlanProperties, Partitioning,
     replace_children_if_necessary,
@@ -28,19 +29,26 @@ pub(super) fn ensure(plan: Plan, stages: &[Plan]) -> Result<Plan> {
 
 fn with_all_inputs_partitioned(plan: Plan) -> Result<Plan> {
     let restored = plan.transform_up(|node| {
+        // Its inputs may no longer be partitioned alike.
+        if node.is::<InterleaveExec>() {
+            return UnionExec::try_new(node.children().into_iter().cloned().collect())
+                .map(Transformed::yes);
+        }
+        let counts =
+            node.children().into_iter().map(|input| input.output_partitioning().partition_count());
+        let count = counts.max().unwrap_or(1);
         let required = node.input_distribution_requirements().into_per_child();
         let mut inputs = Vec::new();
         for (input, distribution) in node.children().into_iter().zip(required) {
-            inputs.push(partitioned(input.clone(), distribution)?);
+            inputs.push(partitioned(input.clone(), distribution, count)?);
         }
         replace_children_if_necessary(node, inputs).map(Transformed::yes)
     });
     restored.data()
 }
 
-fn partitioned(rows: Plan, required: Distribution) -> Result<Plan> {
+fn partitioned(rows: Plan, required: Distribution, count: usize) -> Result<Plan> {
     let Distribution::KeyPartitioned(keys) = required else { return Ok(rows) };
-    let count = rows.output_partitioning().partition_count();
     if count == 1 {
         return Ok(rows);
     }
