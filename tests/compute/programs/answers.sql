@@ -134,9 +134,14 @@ SELECT g, (SELECT count(*) FROM u JOIN t ON u.id = t.id WHERE u.x + t.x > o.m) F
 SELECT a FROM (SELECT a FROM u WHERE random() < 2) o WHERE (SELECT count(*) + 1 FROM t WHERE t.a = o.a + 1) > 12
 SELECT a FROM (SELECT a FROM u WHERE random() < 2) o WHERE 1 IN (SELECT a FROM t WHERE t.x < o.a)
 SELECT id, c FROM (SELECT * FROM u WHERE random() < 2) o LEFT JOIN LATERAL (SELECT count(*) AS c FROM t WHERE t.a = o.a) l ON c > 12
+SELECT (SELECT count(*) FROM u WHERE u.id > o.r - 5) FROM (VALUES (random()), (random())) o (r)
+SELECT (SELECT count(*) FROM u WHERE u.id > o.r - 5) FROM (SELECT unnest([random(), random()]) AS r) o
+SELECT (SELECT sum(100 % coalesce(x, 0)) FROM u WHERE x <> 0 AND u.id > o.id + 30) FROM (SELECT * FROM u WHERE random() < 2) o
+SELECT count(*) FROM u LEFT JOIN LATERAL (SELECT r AS a, r AS b FROM (SELECT count(*) + random() AS r FROM t WHERE t.g = u.g) s) l ON l.a >= 0 WHERE l.a = l.b
 
 -- Keys of windows that use no column.
 SELECT count(*) OVER (PARTITION BY 12) FROM t WHERE a > 25
+SELECT lag(x) OVER (PARTITION BY 1 + 1 ORDER BY id), lag(x) OVER (ORDER BY id) AS b FROM u
 SELECT count(*) OVER (PARTITION BY random() > 2 ORDER BY random() > 2) FROM u
 
 -- A join by a key that equals the key of an earlier stage.

@@ -160,8 +160,11 @@ impl Rewriter<'_> {
             ("array_has", [array, element])
                 if self.becomes_list(array) && needs_compacting(array) =>
             {
-                let is_given = element.clone().is_not_null();
                 *array = array_compact(take(array));
+                if element.is_volatile() {
+                    return Ok(None);
+                }
+                let is_given = element.clone().is_not_null();
                 when(is_given, Expr::ScalarFunction(call.clone())).end()?
             }
             // DataFusion fails at a start outside of the array.

@@ -265,6 +265,11 @@ fn is_in(column: &Column, schema: &DFSchema) -> bool {
         .any(|(table, field)| table == column.relation.as_ref() && *field.name() == column.name)
 }
 
+/// Whether an expression may be copied to each place that uses its value.
+fn can_move(expression: &Expr) -> bool {
+    !has_subquery(expression) && !expression.is_volatile()
+}
+
 /// Moves an expression of a subquery to the query whose rows have the schema `outer`. `inputs` has the values of its own columns.
 fn inlined(value: &Expr, inputs: &HashMap<Column, Expr>, outer: &DFSchema) -> Result<Expr> {
     let inlined = unaliased(value).clone().transform_up(|part| {

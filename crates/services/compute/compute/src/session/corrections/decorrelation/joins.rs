@@ -18,7 +18,7 @@ use datafusion::logical_expr::{
 use super::super::plans::{self, unaliased};
 use super::domain::{Domain, Keyed};
 use super::{
-    Context, has_subquery, inlined, is_in, outer_columns, repeatable, single_run, unsupported,
+    Context, can_move, inlined, is_in, outer_columns, repeatable, single_run, unsupported,
 };
 use crate::session::functions::Function;
 use crate::time::Zone;
@@ -157,7 +157,7 @@ impl OuterRows {
             LogicalPlan::Subquery(_) | LogicalPlan::SubqueryAlias(_) => {
                 self.single_row(context, rows.inputs()[0])
             }
-            LogicalPlan::Projection(projection) if !projection.expr.iter().any(has_subquery) => {
+            LogicalPlan::Projection(projection) if projection.expr.iter().all(can_move) => {
                 let Some(inputs) = self.single_row(context, &projection.input)? else {
                     return Ok(None);
                 };

@@ -122,6 +122,19 @@ impl Varying {
                     }
                 }
             }
+            LogicalPlan::Values(_) if has_volatile_call(node) => {
+                self.names.extend(node.schema().fields().iter().map(|field| field.name().clone()));
+            }
+            LogicalPlan::Unnest(unnest)
+                if unnest.exec_columns.iter().any(|list| self.names.contains(&list.name)) =>
+            {
+                // A list that varies can have another length, too.
+                self.has_random_rows |= has_node_in_any_query(node, has_volatile_call);
+                let names = node.schema().fields().iter().map(|field| field.name().clone());
+                let inputs = unnest.input.schema();
+                self.names
+                    .extend(names.filter(|name| !inputs.has_column_with_unqualified_name(name)));
+            }
             LogicalPlan::Union(union) => {
                 for input in &union.inputs {
                     for (field, merged) in input.schema().fields().iter().zip(union.schema.fields())

@@ -5,14 +5,15 @@
 
 use std::collections::HashMap;
 
+use datafusion::arrow::datatypes::DataType;
 use datafusion::common::DFSchema;
 use datafusion::error::Result;
 use datafusion::functions_aggregate::expr_fn::first_value;
 use datafusion::logical_expr::utils::conjunction;
-use datafusion::logical_expr::{Aggregate, Expr, JoinType, LogicalPlan, ident, lit, when};
+use datafusion::logical_expr::{Aggregate, Expr, JoinType, LogicalPlan, cast, ident, lit, when};
 
 use super::super::plans::{self, Names};
-use super::{has_subquery, inlined, is_in, outer_columns, repeatable};
+use super::{can_move, inlined, is_in, outer_columns, repeatable};
 
 /// A subquery in the form `SELECT values FROM rows WHERE conditions`. The rows use no column of the outer query.
 struct Flat {
@@ -60,7 +61,12 @@ pub(super) fn totals(
 
     let mut calls = Vec::new();
     let mut kept = Vec::new();
-    for column in plans::columns_of(&schema) {
+    for (column, field) in plans::columns_of(&schema).into_iter().zip(schema.fields()) {
+        // The results would overflow the keys of a dictionary.
+        let column = match field.data_type() {
+            DataType::Dictionary(_, values) => cast(column, values.as_ref().clone()),
+            _ => column,
+        };
         let name = names.fresh("total");
         calls.push(first_value(column, Vec::new()).alias(&name));
         kept.push(ident(name));
@@ -68,7 +74,7 @@ pub(super) fn totals(
     let mut results = Vec::new();
     for call in replaced(&aggregate.aggr_expr, aggregate.input.schema(), &pairs.values, &schema)? {
         let name = names.fresh("total");
-        calls.push(only_where(call, pairs.is_match.clone()).alias(&name));
+        calls.push(only_where(call, &pairs.is_match)?.alias(&name));
         results.push(ident(name));
     }
     let grouped = Aggregate::try_new(pairs.rows.into(), vec![ident(number)], calls)?;
@@ -77,13 +83,18 @@ pub(super) fn totals(
     Ok((plans::project(LogicalPlan::Aggregate(grouped), columns)?, results))
 }
 
-fn only_where(call: Expr, condition: Expr) -> Expr {
+/// Restricts a call to some rows. `FILTER` alone would still evaluate the arguments of the others, which can fail.
+fn only_where(call: Expr, condition: &Expr) -> Result<Expr> {
     let Expr::AggregateFunction(mut call) = call else {
         unreachable!("an aggregate has only calls");
     };
-    let own = call.params.filter.take().map(|filter| *filter);
-    call.params.filter = conjunction([condition].into_iter().chain(own)).map(Box::new);
-    Expr::AggregateFunction(call)
+    let keys = call.params.order_by.iter_mut().map(|key| &mut key.expr);
+    for value in call.params.args.iter_mut().chain(keys).filter(|value| value.any_column_refs()) {
+        *value = when(condition.clone(), std::mem::take(value)).end()?;
+    }
+    let own = call.params.filter.take().map_or(lit(true), |filter| *filter);
+    call.params.filter = Some(when(condition.clone(), own).otherwise(lit(false))?.into());
+    Ok(Expr::AggregateFunction(call))
 }
 
 fn pair(outer: LogicalPlan, flat: Flat, names: &mut Names) -> Result<Pairs> {
@@ -152,7 +163,7 @@ fn replaced(
     values: &[Expr],
     outer: &DFSchema,
 ) -> Result<Vec<Expr>> {
-    if expressions.iter().any(|expression| has_subquery(expression) || expression.is_volatile()) {
+    if !expressions.iter().all(can_move) {
         return Err(repeatable::refusal());
     }
     let inputs = HashMap::from_iter(schema.columns().into_iter().zip(values.iter().cloned()));
