@@ -147,3 +147,6 @@ SELECT count(*) OVER (PARTITION BY random() > 2 ORDER BY random() > 2) FROM u
 -- A join by a key that equals the key of an earlier stage.
 SELECT l.id, r.id, m.id FROM u l RIGHT JOIN (t r LEFT JOIN t m ON r.a = m.x) ON l.x = r.x AND l.id > m.id WHERE r.a = r.x
 SELECT count(l.id) FROM u l RIGHT JOIN t r ON l.id = r.id AND l.id <= (SELECT x FROM t m WHERE m.id = r.a) WHERE r.a = r.id OR r.a = r.id
+
+-- An aggregate with FILTER above one that statistics answer.
+SELECT count(*) FILTER (WHERE n < 0), max(n) FILTER (WHERE n > 0) FROM (SELECT count(*) AS n FROM t) r

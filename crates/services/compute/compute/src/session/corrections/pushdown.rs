@@ -1,8 +1,9 @@
-//! Confines three of DataFusion's physical rules to the parts of a plan in which they are right.
+//! Confines four of DataFusion's physical rules to the parts of a plan in which they are right.
 //!
 //! It moves a filter down by the names of its columns, so above a join it can take `b.id` for `a.id`. The logical plan has already
 //! moved conditions through the joins. And it moves a projection below a filter, so that `a / b` fails despite `WHERE b <> 0`.
-//! The rule that ends a `DISTINCT` at its `LIMIT` fails if a window has sorted the rows.
+//! The rule that ends a `DISTINCT` at its `LIMIT` fails if a window has sorted the rows. The one that answers aggregates from statistics
+//! gives an aggregate with `FILTER` the answer of an aggregate below it.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -14,6 +15,7 @@ use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_optimizer::optimizer::PhysicalOptimizer;
 use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::aggregates::AggregateExec;
 use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::projection::{ProjectionExec, remove_unnecessary_projections};
 use datafusion::physical_plan::union::UnionExec;
@@ -35,6 +37,12 @@ pub(super) fn confine(optimizer: &mut PhysicalOptimizer) {
                 rule,
                 avoids: computes_above_filter,
                 above: remove_unnecessary_projections,
+            });
+        } else if rule.name() == "aggregate_statistics" {
+            *slot = Arc::new(Confined {
+                rule,
+                avoids: is_filtered_aggregate,
+                above: |operator| Ok(Transformed::no(operator)),
             });
         } else if rule.name() == "LimitedDistinctAggregation" {
             *slot = Arc::new(Confined {
@@ -77,7 +85,7 @@ impl PhysicalOptimizerRule for Confined {
     }
 
     fn schema_check(&self) -> bool {
-        true
+        self.rule.schema_check()
     }
 }
 
@@ -106,4 +114,9 @@ fn reaches_filter(node: &Plan) -> bool {
     let inputs = node.children();
     node.is::<FilterExec>()
         || (inputs.len() == 1 || node.is::<UnionExec>()) && inputs.into_iter().any(reaches_filter)
+}
+
+fn is_filtered_aggregate(node: &Plan) -> bool {
+    let aggregate = node.downcast_ref::<AggregateExec>();
+    aggregate.is_some_and(|aggregate| aggregate.filter_expr().iter().any(Option::is_some))
 }
