@@ -99,6 +99,21 @@ def test_small_joins_in_stages(run: Run) -> None:
     assert not wrong, "\n".join(map(str, wrong))
 
 
+def test_order_above_swapped_joins(run: Run) -> None:
+    """Once a stage has shown a join's build side to be the larger one, the sides are swapped. Its rows stay sorted."""
+    ids = list(range(12))
+    run.chance.shuffle(ids)
+    (run.directory / "tables").mkdir()
+    (run.directory / "tables" / "t.csv").write_text("id,g\n" + "".join(f"{it},{it % 3}\n" for it in ids))
+    joined = f"FROM 's3://{BUCKET}/t.csv' l RIGHT JOIN 's3://{BUCKET}/t.csv' r ON l.g = r.g"
+    ranks = f"SELECT r.id, dense_rank() OVER (ORDER BY r.id) AS place {joined}"
+    with run.cluster(size=1) as cluster:
+        store(cluster, f"s3://{BUCKET}/", run.directory / "tables")
+        assert sql(cluster, f"{IN_STAGES}SELECT r.id {joined} ORDER BY 1") == [[str(it)] for it in sorted(ids * 4)]
+        offsets = sql(cluster, f"{IN_STAGES}SELECT place - id, count(*) FROM ({ranks}) GROUP BY 1")
+        assert offsets == [["1", "48"]]
+
+
 def parsed(field: str) -> int | str | None:
     """The queries return integers and letters."""
     return None if field == "" else int(field) if field.lstrip("-").isdigit() else field

@@ -18,6 +18,7 @@ mod formulas;
 mod fractions;
 mod in_subquery;
 mod join_keys;
+mod join_order;
 mod known_properties;
 mod merged_limit;
 mod modifiers;
@@ -65,6 +66,9 @@ pub(super) fn build(mut builder: SessionStateBuilder) -> Result<SessionState> {
     let physical = builder.physical_optimizers().get_or_insert_default();
     pushdown::confine(physical);
     physical.rules.insert(0, Arc::new(known_properties::ForgetProperties));
+    let sorting = physical.rules.iter_mut().find(|rule| rule.name() == "EnsureRequirements");
+    let sorting = sorting.expect("DataFusion adds the sorts that operators need");
+    *sorting = Arc::new(join_order::SortAboveJoins(sorting.clone()));
     let check = physical.rules.iter().position(|rule| rule.name() == "SanityCheckPlan");
     let check = check.expect("DataFusion checks each plan");
     physical.rules.insert(check, Arc::new(required_order::SortWhereRequired));

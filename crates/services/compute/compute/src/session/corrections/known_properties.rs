@@ -3,6 +3,7 @@
 //!
 //! - An outer join and a grouping set add NULLs to a column that was constant or sorted.
 //! - A join appends the order of one side to that of the other, although rows of the first can tie.
+//! - A join has the order of its probe side only until Ballista swaps its sides.
 //!
 //! This keeps the knowledge from reaching them. The barrier is a union with no rows, because every node can decode that operator.
 
@@ -46,12 +47,12 @@ impl PhysicalOptimizerRule for ForgetProperties {
 
 fn correct(node: Plan) -> Result<Transformed<Plan>> {
     let adds_nulls: &[bool] = match join_type(&node) {
-        Some(JoinType::Inner) => &[false, false],
         Some(JoinType::Left) => &[false, true],
         Some(JoinType::Right) => &[true, false],
         Some(JoinType::Full) => &[true, true],
+        Some(_) => &[false, false],
         None if has_grouping_sets(&node) => &[true],
-        _ => return Ok(Transformed::no(node)),
+        None => return Ok(Transformed::no(node)),
     };
     let mut inputs = Vec::new();
     for (input, adds_nulls) in node.children().into_iter().zip(adds_nulls) {
