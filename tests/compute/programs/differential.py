@@ -35,6 +35,10 @@ REFUSED_SHARE_MAX = 0.05
 QUERIES_PER_ZONE = 50
 # By default, each of the tables fits into one batch, which would hide what goes wrong between two.
 BATCH_ROWS = (8192, 5)
+# Small tables are broadcast to their joins. With these settings, both sides are partitioned, as large tables are.
+AS_LARGE_TABLES = ("datafusion.optimizer.hash_join_single_partition_threshold",
+                   "datafusion.optimizer.hash_join_single_partition_threshold_rows",
+                   "ballista.optimizer.broadcast_join_threshold_bytes")
 # Ends a query that hangs. On a busy machine, an unoptimized build can need half a minute for thirty stages.
 HANG_SECONDS = 120
 
@@ -42,12 +46,15 @@ HANG_SECONDS = 120
 class Comparison:
     """Asks Synod in both ways, and counts the outcomes."""
 
-    def __init__(self, synod_url: str, batch_rows: int, shows_refusals: bool) -> None:
+    def __init__(self, synod_url: str, seed: int, shows_refusals: bool) -> None:
         self.ways = {"in one task": connect(synod_url), "in stages": connect(synod_url)}
         for connection in self.ways.values():
             connection.execute(f"SET statement_timeout = '{HANG_SECONDS}s'")
+        batch_rows = BATCH_ROWS[seed % len(BATCH_ROWS)]
         self.ways["in one task"].execute(f"SET datafusion.execution.batch_size = {batch_rows}")
         self.ways["in stages"].execute("SET datafusion.execution.target_partitions = 3")
+        for name in AS_LARGE_TABLES if seed % 3 == 0 else ():
+            self.ways["in stages"].execute(f"SET {name} = 0")
         self.shows_refusals = shows_refusals
         self.outcomes = collections.Counter[str]()
 
@@ -82,7 +89,7 @@ def verdict(connection: Any, query: Query, zone: str, expected: Rows) -> tuple[s
 def compare(options: argparse.Namespace) -> bool:
     """Returns whether no answer is wrong, and few queries are refused."""
     judges = Judges(options.seed, options.postgres_url, random_selects.views(options.seed))
-    comparison = Comparison(options.synod_url, BATCH_ROWS[options.seed % len(BATCH_ROWS)], options.show_refusals)
+    comparison = Comparison(options.synod_url, options.seed, options.show_refusals)
     generators = list(GENERATORS)
     undecided = collections.Counter[str]()
     for number in options.only or itertools.count():
