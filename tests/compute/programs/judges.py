@@ -17,6 +17,12 @@ Rows = list[tuple[Any, ...]]
 LACKS_IN_POSTGRES = ("42", "0A")
 LACKS_IN_DUCKDB = (duckdb.ParserException, duckdb.CatalogException, duckdb.BinderException,
                    duckdb.NotImplementedException)
+# DuckDB counts a start below 1 from the end of the text.
+SUBSTR_AS_IN_POSTGRES = """CREATE MACRO substr
+    (text, start) AS substring(text, CASE WHEN start < 1 THEN 1 ELSE start END),
+    (text, start, size) AS substring(text, CASE WHEN start < 1 THEN 1 ELSE start END,
+        CASE WHEN start >= 1 THEN size WHEN size + start < 1 THEN 0 ELSE size + start - 1 END)
+"""
 
 
 class Undecided(Exception):
@@ -78,6 +84,7 @@ class Judges:
         self.duckdb = duckdb.connect(config={"threads": 1})
         self.duckdb.execute("SET integer_division = true; CREATE MACRO wide(x) AS CAST(x AS HUGEINT)")
         self.duckdb.execute("SET default_null_order = 'nulls_last_on_asc_first_on_desc'")
+        self.duckdb.execute(SUBSTR_AS_IN_POSTGRES)
         for name in TABLES:
             self.load(seed, name)
         for name, text in views.items():

@@ -10,7 +10,7 @@ import re
 from collections.abc import Callable
 from typing import TypeVar
 
-from tests.compute.programs.drawn import Query
+from tests.compute.programs.drawn import SAME, Query
 
 T = TypeVar("T")
 
@@ -68,7 +68,9 @@ def query(chance: random.Random) -> Query:
     grammar = Grammar(chance, budget=chance.choice([1, 2, 2, 3, 3, 4]))
     select = grammar.select_statement(Scope(), grammar.columns())
     text, parameters = renumbered(select.text, grammar.parameters)
-    return Query(text, parameters=parameters, is_ordered=select.is_ordered)
+    # DuckDB takes count(t.*) for count(*).
+    duckdb = None if ".*)" in text else SAME
+    return Query(text, parameters=parameters, is_ordered=select.is_ordered, duckdb=duckdb)
 
 
 def renumbered(text: str, drawn: list[str | int]) -> tuple[str, tuple[str | int, ...]]:
