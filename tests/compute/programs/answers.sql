@@ -150,3 +150,6 @@ SELECT count(l.id) FROM u l RIGHT JOIN t r ON l.id = r.id AND l.id <= (SELECT x 
 
 -- An aggregate with FILTER above one that statistics answer.
 SELECT count(*) FILTER (WHERE n < 0), max(n) FILTER (WHERE n > 0) FROM (SELECT count(*) AS n FROM t) r
+
+-- A sort key on a CASE whose first result is a quoted number.
+SELECT count(*) FROM (SELECT id FROM (SELECT CASE WHEN a IS NULL THEN '3' ELSE a END AS a, id FROM t) r ORDER BY a + 0, id OFFSET 7) s JOIN u ON u.id = s.id

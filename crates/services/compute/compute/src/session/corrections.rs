@@ -159,7 +159,11 @@ impl AnalyzerRule for Corrections {
                 node => node.recompute_schema(),
             }
         };
-        with_final_types(restructured(plan, options)?, options)?
+        // A sort key that moves into a select list can be invalid while a quoted literal below it still counts as text.
+        let with_types_first = || restructured(with_final_types(plan.clone(), options)?, options);
+        let changed = restructured(plan.clone(), options)
+            .or_else(|error| with_types_first().map_err(|_| error))?;
+        with_final_types(changed, options)?
             .transform_up_with_subqueries(|node| correct(node).map(Transformed::yes))?
             .data
             .transform_up_with_subqueries(|node| {
