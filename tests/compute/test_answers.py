@@ -69,6 +69,8 @@ def test_answers(run: Run) -> None:
         seconds = "CREATE VIEW v AS SELECT extract(second FROM TIMESTAMP '2025-01-01 10:00:02.5') AS s; "
         expect(sql(cluster, seconds + "SELECT s FROM v") == [["2.5"]], "a view's seconds lack their fraction")
         expect(sql(cluster, "SELECT repeat('x', s) FROM v") == [["xx"]], "a view's seconds are no integer argument")
+        category = "(SELECT arrow_cast('abc', 'Dictionary(Int8, Utf8)') AS tag) t"
+        expect(sql(cluster, f"SELECT - length(tag) FROM {category}") == [["-3"]], "a category's length has no sign")
         table = f"'s3://{BUCKET}/t/'"
         expect(sql(cluster, "SELECT [1, 2], {'a': 1}") == [["[1, 2]", "{a: 1}"]], "CSV lacks lists or structs")
         expect_refusal(cluster, ["sql", f"SELECT count(*) FROM {table} TABLESAMPLE (1 PERCENT)"], "TABLESAMPLE")

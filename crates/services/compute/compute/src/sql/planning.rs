@@ -30,14 +30,17 @@ enum Remedy {
     TypedResultFirst,
     /// In `FROM unnest(tags) tag`, the alias also names the column. DataFusion has a name of its own for that.
     UnnestedNames,
+    /// The length of a text in a dictionary is in a dictionary too, which DataFusion does not negate.
+    PlainLengths,
 }
 
 /// Each remedy, with a part of the error that calls for it.
-const REMEDIES: [(Remedy, &str); 4] = [
+const REMEDIES: [(Remedy, &str); 5] = [
     (Remedy::UniqueKeys, "GROUP BY"),
     (Remedy::NamedCasts, "duplicate unqualified field name"),
     (Remedy::TypedResultFirst, "Utf8"),
     (Remedy::UnnestedNames, "No field named"),
+    (Remedy::PlainLengths, "Unary operator"),
 ];
 
 pub(super) async fn plan(
@@ -99,6 +102,9 @@ async fn plan_once(
     }
     if remedies.contains(&Remedy::UnnestedNames) {
         syntax::name_unnested_columns(&mut statement);
+    }
+    if remedies.contains(&Remedy::PlainLengths) {
+        syntax::cast_lengths(&mut statement);
     }
     state.statement_to_plan(statement).await
 }

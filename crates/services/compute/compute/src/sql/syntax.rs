@@ -23,6 +23,7 @@ use datafusion::sql::sqlparser::parser::Parser;
 
 pub(super) use self::case_results::put_typed_results_first;
 pub(super) use self::clauses::name_unnested_columns;
+pub(super) use self::functions::cast_lengths;
 pub(super) use self::merged_columns::UnqualifiedNames;
 pub(super) use self::sort_keys::with_selected_sort_keys;
 use crate::error::Error;

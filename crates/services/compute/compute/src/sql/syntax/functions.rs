@@ -1,9 +1,15 @@
 //! Calls and array operators that DataFusion would plan with another type, or without SQL's rules for NULL.
 
-use datafusion::sql::sqlparser::ast::BinaryOperator::{And, Eq, Or};
-use datafusion::sql::sqlparser::ast::{DataType, Expr, UnaryOperator, Value};
+use std::convert::Infallible;
+use std::ops::ControlFlow;
 
-use super::{binary, call, cast, parts_of, take};
+use datafusion::sql::parser::Statement;
+use datafusion::sql::sqlparser::ast::BinaryOperator::{And, Eq, Or};
+use datafusion::sql::sqlparser::ast::{
+    DataType, Expr, UnaryOperator, Value, visit_expressions_mut,
+};
+
+use super::{binary, call, cast, parts_of, standard, take};
 
 /// The functions that count. DataFusion's are unsigned, and arithmetic makes decimals of those: `rank() / 2` would be 0.5.
 const UNSIGNED: [&str; 17] = [
@@ -25,6 +31,22 @@ const UNSIGNED: [&str; 17] = [
     "regr_count",
     "row_number",
 ];
+
+/// The functions that return an `INT` for a text, and keep its dictionary.
+const LENGTHS: [&str; 6] =
+    ["ascii", "bit_length", "char_length", "character_length", "length", "octet_length"];
+
+/// Takes their results out of the dictionary.
+pub(in crate::sql) fn cast_lengths(statement: &mut Statement) {
+    let Some(statement) = standard(statement) else { return };
+    let ControlFlow::Continue(()) = visit_expressions_mut(statement, |expression| {
+        if matches!(expression, Expr::Function(call) if LENGTHS.contains(&parts_of(&call.name).join(".").as_str()))
+        {
+            *expression = cast(take(expression), DataType::Int(None));
+        }
+        ControlFlow::<Infallible>::Continue(())
+    });
+}
 
 pub(super) fn correct(expression: &mut Expr) {
     match expression {
