@@ -4,6 +4,7 @@
 //! - An outer join and a grouping set add NULLs to a column that was constant or sorted.
 //! - A join appends the order of one side to that of the other, although rows of the first can tie.
 //! - A join has the order of its probe side only until Ballista swaps its sides.
+//! - A window sorts by only one of two equal keys, and later cannot prove that they are equal.
 //!
 //! This keeps the knowledge from reaching them. The barrier is a union with no rows, because every node can decode that operator.
 
@@ -19,6 +20,7 @@ use datafusion::physical_plan::aggregates::AggregateExec;
 use datafusion::physical_plan::empty::EmptyExec;
 use datafusion::physical_plan::joins::{HashJoinExec, NestedLoopJoinExec, SortMergeJoinExec};
 use datafusion::physical_plan::union::UnionExec;
+use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec};
 use datafusion::physical_plan::{
     ExecutionPlan, ExecutionPlanProperties, replace_children_if_necessary,
 };
@@ -52,6 +54,9 @@ fn correct(node: Plan) -> Result<Transformed<Plan>> {
         Some(JoinType::Full) => &[true, true],
         Some(_) => &[false, false],
         None if has_grouping_sets(&node) => &[true],
+        None if has_equal_partition_keys(&node) => {
+            return node.map_children(|input| behind_barrier(&input).map(Transformed::yes));
+        }
         None => return Ok(Transformed::no(node)),
     };
     let mut inputs = Vec::new();
@@ -72,6 +77,17 @@ fn join_type(node: &Plan) -> Option<JoinType> {
 fn has_grouping_sets(node: &Plan) -> bool {
     let aggregate = node.downcast_ref::<AggregateExec>();
     aggregate.is_some_and(|aggregate| aggregate.group_expr().has_grouping_set())
+}
+
+fn has_equal_partition_keys(node: &Plan) -> bool {
+    let bounded = node.downcast_ref::<BoundedWindowAggExec>().map(|window| window.window_expr());
+    let calls = bounded.or(node.downcast_ref::<WindowAggExec>().map(|window| window.window_expr()));
+    let Some([call, ..]) = calls else { return false };
+    let classes = node.children()[0].equivalence_properties().eq_group();
+    let keys = call.partition_by();
+    let mut pairs =
+        (0..keys.len()).flat_map(|later| (0..later).map(move |earlier| (earlier, later)));
+    pairs.any(|(earlier, later)| classes.exprs_equal(&keys[earlier], &keys[later]))
 }
 
 /// Whether rows have an order, or get one when a later rule sorts the input of a window.
