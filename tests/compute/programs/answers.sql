@@ -156,3 +156,4 @@ SELECT count(*) FROM (SELECT id FROM (SELECT CASE WHEN a IS NULL THEN '3' ELSE a
 
 -- A window whose keys are equal.
 SELECT min(l.x) FILTER (WHERE l.g IS NULL), greatest(min(l.x) FILTER (WHERE l.g IS NULL), 10) AS b, min(l.x) FILTER (WHERE l.g IS NULL) AS c FROM t l WHERE l.a >= (SELECT id FROM u WHERE u.id = l.a) AND l.id = l.a GROUP BY l.id INTERSECT ALL SELECT id::bigint, id, a::bigint FROM u
+SELECT DISTINCT ON (b) c FROM (SELECT DISTINCT ON (a) a, a AS b, a AS c FROM (SELECT a FROM t ORDER BY id LIMIT 3 OFFSET 1) r ORDER BY a) s ORDER BY b

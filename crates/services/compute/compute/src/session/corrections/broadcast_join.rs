@@ -44,7 +44,7 @@ impl QueryPlanner for PlannerForStages {
         let changes_join = plan.exists(|node| Ok(would_be_repartitioned(node, options)))?;
         let divided = stages(&plan, options);
         if !changes_join && !loses_partitions(&divided)? {
-            return colocation::ensure(plan, &divided);
+            return colocation::ensure(plan, &divided, options);
         }
         let state = session.as_any().downcast_ref::<SessionState>();
         let mut state = state.expect("only a `SessionState` has this planner").clone();
@@ -58,7 +58,7 @@ impl QueryPlanner for PlannerForStages {
                 "this query would lose rows in stages: run it after `SET datafusion.execution.target_partitions = 1`"
             );
         }
-        colocation::ensure(plan, &divided)
+        colocation::ensure(plan, &divided, options)
     }
 }
 

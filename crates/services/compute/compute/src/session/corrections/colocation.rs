@@ -5,8 +5,10 @@
 
 use std::sync::Arc;
 
+use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::error::Result;
+use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::union::{InterleaveExec, UnionExec};
@@ -15,13 +17,15 @@ use datafusion::physical_plan::{
     replace_children_if_necessary,
 };
 
+use super::constant_keys::SortByConstantKeys;
+
 type Plan = Arc<dyn ExecutionPlan>;
 
 /// Changes a plan only if Ballista repartitions within one of its stages. The plan's own repartitionings are their borders.
-pub(super) fn ensure(plan: Plan, stages: &[Plan]) -> Result<Plan> {
+pub(super) fn ensure(plan: Plan, stages: &[Plan], options: &ConfigOptions) -> Result<Plan> {
     for stage in stages {
         if stage.exists(|node| Ok(repartitions_by_hash(node)))? {
-            return with_all_inputs_partitioned(plan);
+            return SortByConstantKeys.optimize(with_all_inputs_partitioned(plan)?, options);
         }
     }
     Ok(plan)
@@ -48,13 +52,21 @@ fn with_all_inputs_partitioned(plan: Plan) -> Result<Plan> {
 }
 
 fn partitioned(rows: Plan, required: Distribution, count: usize) -> Result<Plan> {
-    let Distribution::KeyPartitioned(keys) = required else { return Ok(rows) };
+    let Distribution::KeyPartitioned(keys) = &required else { return Ok(rows) };
     if count == 1 {
         return Ok(rows);
     }
-    let wanted = Partitioning::Hash(keys, count);
+    let wanted = Partitioning::Hash(keys.clone(), count);
     if repartitions_by_hash(&rows) && *rows.output_partitioning() == wanted {
         return Ok(rows);
+    }
+    // A sort names the keys that the operator needs. Its known order may have others, which are equal only in this stage.
+    if let Some(sort) = rows.downcast_ref::<SortExec>()
+        && sort.fetch().is_none()
+        && sort.preserve_partitioning()
+    {
+        let input = partitioned(sort.input().clone(), required, count)?;
+        return replace_children_if_necessary(rows, vec![input]);
     }
     let order = rows.output_ordering().cloned();
     let shuffled = Arc::new(RepartitionExec::try_new(rows, wanted)?);
