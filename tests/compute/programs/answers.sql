@@ -152,7 +152,7 @@ SELECT count(l.id) FROM u l RIGHT JOIN t r ON l.id = r.id AND l.id <= (SELECT x 
 SELECT count(*) FILTER (WHERE n < 0), max(n) FILTER (WHERE n > 0) FROM (SELECT count(*) AS n FROM t) r
 
 -- A sort key on a CASE whose first result is a quoted number.
-SELECT count(*) FROM (SELECT id FROM (SELECT CASE WHEN a IS NULL THEN '3' ELSE a END AS a, id FROM t) r ORDER BY a + 0, id OFFSET 7) s JOIN u ON u.id = s.id
+SELECT r.a AS b, 1 AS id FROM (SELECT CASE WHEN a IS NULL THEN '3' ELSE a END AS a, x AS id FROM t) r ORDER BY a + 0, r.id LIMIT 50
 
 -- A window whose keys are equal.
 SELECT min(l.x) FILTER (WHERE l.g IS NULL), greatest(min(l.x) FILTER (WHERE l.g IS NULL), 10) AS b, min(l.x) FILTER (WHERE l.g IS NULL) AS c FROM t l WHERE l.a >= (SELECT id FROM u WHERE u.id = l.a) AND l.id = l.a GROUP BY l.id INTERSECT ALL SELECT id::bigint, id, a::bigint FROM u
