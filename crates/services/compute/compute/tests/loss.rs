@@ -112,8 +112,12 @@ fn a_node_lost_in_the_middle_changes_nothing_in_the_answer() {
     println!("node lost at {progress:?}: {took:?} instead of {usual:?}");
 }
 
-/// A condition that holds for every sale, and takes about a tenth of a second for each file.
-const SLOW_CONDITION: &str = "length(md5(repeat(item, 4000))) = 32";
+/// A condition that holds for every sale. It takes about a tenth of a second for each file, so that a query lasts for several
+/// reports of its progress, also on an idle machine.
+fn slow_condition() -> String {
+    let hashes = (4000..4020).map(|times| format!("length(md5(repeat(item, {times}))) = 32"));
+    Vec::from_iter(hashes).join(" AND ")
+}
 
 /// How often the loss may be noticed only after the slow stage has ended, so that the query rightly restarts. That depends on the load
 /// of the machine, and on the order in which the scheduler runs independent stages.
@@ -131,7 +135,7 @@ fn attempts_after_loss(select: &str, finished_before: u64) -> Option<u32> {
     let mut cluster = cluster();
     let select = select.replace("DIRECTORY", cluster.directory.path().to_str().unwrap());
     let expected = cluster.expected(&select.replace("CONDITION", "true"));
-    let select = select.replace("CONDITION", SLOW_CONDITION);
+    let select = select.replace("CONDITION", &slow_condition());
     let query = format!("SET datafusion.execution.target_partitions = {FILES}; {select}");
     let running = Running::start(&cluster, 2, query);
     let is_early =
@@ -171,7 +175,7 @@ fn a_query_does_not_notice_the_loss_of_a_node_that_it_has_not_used() {
     let mut cluster = Cluster::start(3);
     data::sales_csv(&cluster.path("sales.csv"), 0, 16 * rows(), 50);
     let path = cluster.path("sales.csv");
-    let query = format!("SELECT id FROM '{}' WHERE {SLOW_CONDITION}", path.display());
+    let query = format!("SELECT id FROM '{}' WHERE {}", path.display(), slow_condition());
     let expected = cluster.expected(&format!("SELECT id FROM '{}'", path.display()));
     let running = Running::start(&cluster, 1, query);
     while (1..=3).all(|node| cluster.engine(node).tasks() == 0) {
