@@ -1,5 +1,6 @@
 //! Runs the node's store of chunks. Every node has one, whether or not it has a port for S3.
 
+use crate::Plan;
 use crate::exit::Failed;
 use crate::threads::ServiceThreads;
 use clap::Args;
@@ -12,14 +13,23 @@ use synod_access::AccessControl;
 use synod_cli::duration::parse_duration;
 use synod_cli::size::parse_size;
 use synod_files_server::limits::RETENTION_MAX_DEFAULT;
-use synod_files_server::{DIRECTORY, FilesOptions, FilesService, MasterKeys};
+use synod_files_server::{
+    DIRECTORY, FilesOptions, FilesService, MasterKeys, check_new_disks, disk_path,
+};
 use synod_node::{NodeHandle, StopReason};
 
 /// The flags of the store of chunks.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct FilesFlags {
-    /// Free disk space, in bytes, below which this node accepts no more chunks of files, so that
-    /// its log has room [default: 4 GiB or 5% of the disk, whichever is more]
+    /// Directories for the chunks of files, each on a disk of its own, separated by commas. The
+    /// node adds those that it does not know; only `synod disk remove` takes one away [default:
+    /// chunks/ in the data directory]
+    #[arg(long, value_parser = disk_path, value_delimiter = ',', value_name = "DIRECTORIES")]
+    files_disks: Vec<PathBuf>,
+
+    /// Free space of a disk, in bytes, below which it gets no more chunks of files, so that the
+    /// log has room [default: 4 GiB or 5% of the disk, whichever is more; 1% of a disk that has
+    /// only chunks]
     #[arg(long, value_parser = parse_size, value_name = "BYTES")]
     files_reserve_bytes: Option<u64>,
 
@@ -56,6 +66,15 @@ pub fn read_master_keys(file: &Path, data_directory: &Path) -> Result<MasterKeys
 }
 
 impl FilesFlags {
+    /// Refuses what no node could start with.
+    pub(crate) fn check(&self) -> Result<(), String> {
+        let disks = &self.files_disks;
+        match disks.iter().enumerate().find(|(position, path)| disks[..*position].contains(path)) {
+            Some((_, path)) => Err(format!("--files-disks names {} twice", path.display())),
+            None => Ok(()),
+        }
+    }
+
     /// Starts the service of a node with this data directory.
     pub(crate) async fn start(
         &self,
@@ -69,6 +88,9 @@ impl FilesFlags {
             master_keys: keys.transpose().map_err(Failed::cannot_start)?.unwrap_or_default(),
             retention_max: self.files_retention_max.unwrap_or(RETENTION_MAX_DEFAULT),
             reserve_bytes: self.files_reserve_bytes,
+            disks: self.files_disks.clone(),
+            cluster: node.cluster().0,
+            recovered_from: Some(node.bootstrap_record().continues.0).filter(|id| *id != 0),
             keep_deleted: self.files_keep_deleted,
             pacer: node.host().pacer().clone(),
             ..FilesOptions::new(data_directory.join(DIRECTORY))
@@ -79,7 +101,23 @@ impl FilesFlags {
     }
 }
 
-/// Stops the node if its store of chunks fails, as a failure of its log does.
+impl Plan {
+    /// The directories of `--files-disks`.
+    #[must_use]
+    pub fn disks(&self) -> &[PathBuf] {
+        &self.files.files_disks
+    }
+
+    /// Checks those directories before the first start, without writing to them.
+    ///
+    /// # Errors
+    /// The node would refuse one.
+    pub fn check_new_disks(&self, data_directory: &Path, joins: bool) -> Result<(), String> {
+        check_new_disks(self.disks(), data_directory, joins)
+    }
+}
+
+/// Stops the node if the chunks in its data directory fail, as a failure of its log does.
 pub(crate) async fn stop_on_failure(service: &FilesService, node: &NodeHandle) -> Infallible {
     node.host().stop_signal().send(StopReason::Disk(service.failed().await));
     pending().await

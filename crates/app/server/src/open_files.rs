@@ -2,6 +2,7 @@
 //! counts as one.
 
 use synod_cli::process::raise_open_files;
+use synod_files_server::limits::DISKS_MAX;
 use synod_frontend::DescriptorLimit;
 use synod_storage::OPEN_FILES_DEFAULT;
 
@@ -10,8 +11,14 @@ use synod_storage::OPEN_FILES_DEFAULT;
 const OPEN_FILES_MIN: usize = 256;
 
 /// What the node keeps beside the files of its engine: for its log, merges of the engine, and
-/// connections to other nodes and from monitoring, and 48 for the store of chunks.
-const OTHER_FILES_MAX: usize = 128 + 48;
+/// connections to other nodes and from monitoring, and for the chunks on one disk.
+const OTHER_FILES: usize = 128 + FILES_PER_DISK;
+
+/// The segments, the index and the running reads of a disk with chunks.
+const FILES_PER_DISK: usize = 48;
+
+/// Under a high limit, one of so many parts is kept for disks that may be added.
+const DISKS_PARTS: usize = 32;
 
 /// Under a high limit, the engine gets one of so many parts. It has to open other files again for each read.
 const ENGINE_PARTS: usize = 64;
@@ -51,7 +58,9 @@ impl OpenFiles {
 
     /// The descriptors that clients may use: at least half.
     pub(crate) fn of_clients(self) -> DescriptorLimit {
-        let others = (self.0 / 4).min(OTHER_FILES_MAX);
+        let with_disks =
+            (self.0 / DISKS_PARTS).clamp(OTHER_FILES, OTHER_FILES + DISKS_MAX * FILES_PER_DISK);
+        let others = (self.0 / 4).min(with_disks);
         DescriptorLimit::before(self.0 - self.of_engine() - others)
     }
 }
@@ -68,7 +77,7 @@ mod tests {
         };
         assert_eq!(divided(256), (64, DescriptorLimit::before(128)));
         assert_eq!(divided(1024), (256, DescriptorLimit::before(592)));
-        assert_eq!(divided(65_536).0, 1024);
+        assert_eq!(divided(65_536), (1024, DescriptorLimit::before(65_536 - 1024 - 2048)));
         assert_eq!(divided(usize::MAX), (8192, DescriptorLimit::NONE));
         assert!(OpenFiles::of_limit(255).unwrap_err().contains("LimitNOFILE"));
     }

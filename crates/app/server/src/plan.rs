@@ -155,6 +155,7 @@ impl Plan {
             check_loopback("listen-metrics-urls", &listen_metrics)?;
             check_loopback("keyspace-host", &listen_key_spaces)?;
         }
+        flags.files.check()?;
         let default_directory = || PathBuf::from(format!("{}.synod", flags.name));
         let data_directory = flags.data_dir.clone().unwrap_or_else(default_directory);
         let urls = Urls {

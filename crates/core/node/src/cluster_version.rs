@@ -67,6 +67,7 @@ pub enum ClusterVersion {
     /// - Writes go on without a member whose disk is full (`free_space/suspension.rs`).
     /// - Moves of keys with a stamp, the times of arrival of objects, and blobs that versions share.
     /// - The marks of consumer groups whose offsets never expire, and feeds that remove absent keys before a snapshot.
+    /// - Several disks for the chunks of a member, and the requests about them over `Service::CHUNKS`.
     V5 = 5,
 }
 

@@ -8,11 +8,11 @@ use super::world::World;
 use crate::time::MILLISECOND;
 use bytes::Bytes;
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
-use synod_chunk_store::{ChunkName, ChunkReader, IndexEntry, StoreError};
+use synod_chunk_store::{ChunkName, IndexEntry};
 use synod_consensus::StoreId;
 use synod_files_rules::procedures::{
     Admission, Cluster, Condition, Freeing, Held, Host, NotedStore, Peers, ReadResponse, Store,
@@ -221,8 +221,8 @@ impl Store for SimHost {
 
     async fn run<T: Send + 'static>(
         &self,
-        job: impl FnOnce(&mut dyn StoreWriter) -> Result<T, StoreError> + Send + 'static,
-    ) -> Result<Option<T>, Error> {
+        job: impl FnOnce(&mut dyn StoreWriter) -> T + Send + 'static,
+    ) -> Result<T, Error> {
         let asked = self.pending_hand_over();
         if let Some(asked) = &asked
             && self.world().fails(2)
@@ -234,8 +234,17 @@ impl Store for SimHost {
             Some(asked) if self.injects(FilesFault::ConfirmFreedCopy) => asked,
             _ => self.node.placement(),
         };
-        let result = job(&mut SimWriter { node: &self.node, placement });
-        Ok(Some(result.expect("the disk works")))
+        Ok(job(&mut SimWriter { node: &self.node, placement }))
+    }
+
+    async fn cut_off(&self, mut names: Vec<ChunkName>) -> Result<BTreeSet<ChunkName>, Error> {
+        let reader = self.node.store.borrow().reader();
+        names.retain(|name| reader.is_cut_off(name) != Ok(false));
+        Ok(names.into_iter().collect())
+    }
+
+    fn has_absent_disk(&self) -> bool {
+        false
     }
 
     async fn ask_to_confirm(&self, holder: StoreId, held: Vec<Held>) -> Option<Vec<bool>> {
@@ -267,15 +276,15 @@ impl StoreWriter for SimWriter<'_> {
         Some(Arc::clone(&self.placement))
     }
 
-    fn reader(&self) -> ChunkReader {
-        self.node.store.borrow().reader()
+    fn has_copy(&self, name: ChunkName) -> bool {
+        matches!(self.node.store.borrow().reader().find(&name), Ok(Some(_)))
     }
 
     fn is_suspect(&self, name: ChunkName) -> bool {
         self.node.suspects.borrow().contains(&name)
     }
 
-    fn free(&mut self, chunks: &[IndexEntry], reason: Freeing<'_>) -> Result<(), StoreError> {
+    fn free(&mut self, chunks: &[IndexEntry], reason: Freeing<'_>) {
         let world = &self.node.world;
         let names: Vec<ChunkName> = chunks.iter().map(|chunk| chunk.name).collect();
         match reason {
@@ -292,7 +301,6 @@ impl StoreWriter for SimWriter<'_> {
                 world.count(|counters| counters.handed_over += names.len() as u64);
             }
         }
-        Ok(())
     }
 }
 

@@ -4,7 +4,7 @@ use super::host::SimHost;
 use super::log::Group;
 use super::node::{Error, Node};
 use super::scenario::FilesFault;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 use synod_chunk_store::{Chunk, ChunkName, IndexEntry};
@@ -65,12 +65,6 @@ impl RepairedStore for SimHost {
     }
 
     fn examine_soon(&self, _: PieceId) {}
-
-    async fn cut_off(&self, mut names: Vec<ChunkName>) -> Result<BTreeSet<ChunkName>, Error> {
-        let reader = self.node.store.borrow().reader();
-        names.retain(|name| reader.is_cut_off(name) != Ok(false));
-        Ok(names.into_iter().collect())
-    }
 
     async fn is_damaged(&self, chunk: IndexEntry) -> Result<bool, Error> {
         Ok(self.node.read(&chunk.name).is_some_and(|blocks| !blocks.is_intact()))

@@ -7,13 +7,14 @@ use std::sync::Arc;
 use std::{fs, io};
 use synod_storage::{Disk, LsmEngine, LsmOptions, RealDisk};
 
-const INDEX: &str = "index";
+/// The directory of the index.
+pub const INDEX: &str = "index";
 
 /// The name of an unusable index while it is removed, so that a crash cannot leave half an index.
 const DISCARDED_INDEX: &str = "index.old";
 
-/// The block cache of the index: the entries of about 100,000 chunks.
-const INDEX_CACHE_BYTES: u64 = 8 << 20;
+/// The usual block cache of an index: the entries of about 100,000 chunks.
+pub const INDEX_CACHE_BYTES: u64 = 8 << 20;
 
 /// The tables that the index keeps open. Each holds about a million chunks.
 const INDEX_OPEN_FILES: usize = 16;
@@ -22,24 +23,38 @@ impl ChunkStore {
     /// Opens the store in `directory`, which is created if it does not exist. Rebuilds a missing or
     /// unreadable index from the segments. The caller keeps other processes out of the directory.
     pub fn open_directory(directory: &Path) -> Result<Self, StoreError> {
-        let failed = |error| Failure::of_disk("opening", &directory.display().to_string(), &error);
+        let disk = RealDisk::open(directory).map_err(|error| unopened(directory, &error))?;
+        Self::open_with_index_in(Arc::new(disk), directory, INDEX_CACHE_BYTES)
+    }
+
+    /// Like [`ChunkStore::open_directory`], but only the index is in `directory`. The segments are on `segments`.
+    pub fn open_with_index_in(
+        segments: Arc<dyn Disk>,
+        directory: &Path,
+        cache_bytes: u64,
+    ) -> Result<Self, StoreError> {
+        let failed = |error| unopened(directory, &error);
         let disk = RealDisk::open(directory).map_err(failed)?;
         remove_discarded_index(directory).map_err(failed)?;
-        match open_with_index(&disk, directory) {
+        let open = || {
+            let options = LsmOptions::new(cache_bytes, INDEX_OPEN_FILES);
+            let index =
+                LsmEngine::open(&directory.join(INDEX), &options).map_err(IndexError::from)?;
+            Self::recover(Arc::clone(&segments), Arc::new(index), StoreOptions::default())
+        };
+        match open() {
             Err(Failure::Index(IndexError(error))) => {
                 tracing::warn!(%error, "discarding the index of the chunks, which is unreadable");
                 discard_index(&disk, directory).map_err(failed)?;
-                Ok(open_with_index(&disk, directory)?)
+                Ok(open()?)
             }
             opened => Ok(opened?),
         }
     }
 }
 
-fn open_with_index(disk: &RealDisk, directory: &Path) -> Result<ChunkStore, Failure> {
-    let options = LsmOptions::new(INDEX_CACHE_BYTES, INDEX_OPEN_FILES);
-    let engine = LsmEngine::open(&directory.join(INDEX), &options).map_err(IndexError::from)?;
-    ChunkStore::recover(Arc::new(disk.clone()), Arc::new(engine), StoreOptions::default())
+fn unopened(directory: &Path, error: &io::Error) -> Failure {
+    Failure::of_disk("opening", &directory.display().to_string(), error)
 }
 
 fn discard_index(disk: &RealDisk, directory: &Path) -> io::Result<()> {

@@ -14,7 +14,7 @@ pub enum StoreError {
          files or add space"
     )]
     Full,
-    /// A final failure: the node must stop.
+    /// A final failure: the store must be opened again.
     #[error("the chunk store failed: {0}")]
     Failed(String),
 }
@@ -74,9 +74,7 @@ pub(crate) enum Failure {
 impl Failure {
     /// Describes the failure of an operation on a file.
     pub(crate) fn of_disk(operation: &str, path: &str, error: &io::Error) -> Self {
-        Self::Other(format!(
-            "{operation} {path} failed: {error}; check the disk, and restart the node"
-        ))
+        Self::Other(format!("{operation} {path} failed: {error}"))
     }
 
     /// Refuses what another release has written.
@@ -109,6 +107,8 @@ pub(crate) fn lacks_space(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }
 
-pub(crate) fn lacks_descriptors(error: &io::Error) -> bool {
+/// Whether an error says that the process or the system has no file descriptor left, which is no fault of a disk.
+#[must_use]
+pub fn lacks_descriptors(error: &io::Error) -> bool {
     matches!(Errno::from_io_error(error), Some(Errno::MFILE | Errno::NFILE))
 }

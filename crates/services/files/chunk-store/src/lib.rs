@@ -54,9 +54,10 @@ pub use buffer::Buffer;
 pub use chunk::{
     BLOCK_BYTES, Blocks, CHUNK_BYTES_MAX, Chunk, ChunkName, IndexEntry, NAME_BYTES, Usage,
 };
-pub use error::{ReadError, StoreError};
+pub use directory::{INDEX as INDEX_DIRECTORY, INDEX_CACHE_BYTES};
+pub use error::{ReadError, StoreError, lacks_descriptors};
 pub use options::{SEGMENT_BYTES_DEFAULT, StoreFault, StoreOptions};
 pub use reader::ChunkReader;
-pub use segment::FORMAT_VERSION;
+pub use segment::{DIRECTORY as SEGMENTS_DIRECTORY, FORMAT_VERSION};
 pub use segments::OPEN_SEGMENTS_MAX;
 pub use store::ChunkStore;

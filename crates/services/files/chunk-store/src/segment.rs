@@ -7,7 +7,7 @@ use synod_codec::{Reader, Writer, checksum, extend_checksum};
 pub const FORMAT_VERSION: u32 = 3;
 
 /// The directory of the segments.
-pub(crate) const DIRECTORY: &str = "segments";
+pub const DIRECTORY: &str = "segments";
 
 /// Records begin at multiples of this, so that no two share a block of the file system: an append
 /// cannot tear an earlier record, and a hole frees all of a record's space.

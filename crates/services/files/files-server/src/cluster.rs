@@ -67,7 +67,7 @@ impl Cluster {
         if self.has_version(4) { Ok(()) } else { Err(Refusal::NeedsVersion4.into()) }
     }
 
-    fn has_version(&self, version: u32) -> bool {
+    pub(crate) fn has_version(&self, version: u32) -> bool {
         if self.version.load(Ordering::Relaxed) < version {
             self.version.fetch_max(self.meta.status().cluster_version, Ordering::Relaxed);
         }

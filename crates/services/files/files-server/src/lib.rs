@@ -1,7 +1,7 @@
 //! Stores and reads files on the nodes of a cluster, for any protocol.
 //!
 //! A node has two roles. As a **gateway** it serves the calls of [`Files`]: it splits bodies into chunks, sends them to the
-//! members of a row, and commits the entries that `synod-files-rules` decides on. As a **store** it keeps chunks on its disk,
+//! members of a row, and commits the entries that `synod-files-rules` decides on. As a **store** it keeps chunks on its disks,
 //! serves them to gateways, and repairs itself. [`FilesService`] starts both. `docs/internals/files.md` explains the design.
 //!
 //! The order of the steps that keeps data safe is in [`synod_files_rules::procedures`]. This crate runs them (`local_node.rs`), and
@@ -28,6 +28,7 @@ mod commit;
 mod copy;
 mod definitions;
 mod delete;
+mod disks;
 mod error;
 mod expire;
 mod export;
@@ -59,6 +60,9 @@ mod usage;
 mod writers;
 
 pub use delete::{Deletion, Undeleted};
+pub use disks::{
+    DiskChange, DiskError, DiskState, DiskStatus, MemberDisks, NewDisk, check_new_disks, disk_path,
+};
 pub use error::Error;
 pub use export::Export;
 pub use files::{Files, Parts};
@@ -70,6 +74,7 @@ pub use put::{Body, ObjectTarget, PartTarget, Put, Written};
 pub use restore::{Restore, RestoreItem, RestoreKind, Restored};
 pub use service::{DIRECTORY, FilesOptions, FilesService};
 pub use status::{Check, Condition, Lost, MemberStore, Problems, Status, StoreStatus};
+pub use store::Room;
 pub use stream::FileStream;
 pub use synod_files_rules::{
     Action, Algorithm, Attributes, Blob, Bucket, BucketChange, Checksum, ChecksumHasher,

@@ -34,6 +34,35 @@ pub fn default_reserve_bytes(space: synod_storage::Space) -> u64 {
     RESERVE_BYTES_MIN.max(space.total_bytes / RESERVE_DIVISOR)
 }
 
+/// The same for a disk that has only chunks: 1%, and at least 64 MiB. Freeing chunks needs a little space, too.
+pub(crate) fn dedicated_reserve_bytes(space: synod_storage::Space) -> u64 {
+    (space.total_bytes / 100).max(64 << 20)
+}
+
+/// The number of disks of a member. Each has a thread, an index and some fifty file descriptors.
+pub const DISKS_MAX: usize = 64;
+
+/// The length of the path of a disk, in bytes. Linux allows 4,096 for it and the name of a segment together.
+pub(crate) const DISK_PATH_BYTES_MAX: usize = 1024;
+
+/// How long one operation may take before requests avoid its disk. A busy hard disk syncs within a second.
+pub(crate) const DISK_STALLED_SECONDS: u64 = 5;
+
+/// How long it may take before the disk counts as failed. Linux resets a drive after 30 seconds, which may help.
+pub(crate) const DISK_FAILED_SECONDS: u64 = 60;
+
+/// How often a disk's space is measured, and how often one that is out of service is looked for.
+pub(crate) const DISK_PROBE_INTERVAL: Duration = Duration::from_secs(2);
+
+/// The longest rest of a disk that fails again and again. Each return costs two walks.
+pub(crate) const DISK_REST_MAX: Duration = Duration::from_secs(600);
+
+/// The number of chunks that move between disks at once, so that they share their syncs.
+pub(crate) const MOVING_CHUNKS_MAX: usize = 32;
+
+/// The number of chunks that leave a disk with one flush of its index.
+pub(crate) const MOVED_CHUNKS_MAX: usize = 256;
+
 /// The size of the pieces of a file whose length is not known, in bytes. Each has its own row, so a large file is spread.
 pub const STREAM_PIECE_BYTES: u64 = 1 << 30;
 
@@ -46,13 +75,14 @@ pub const LISTINGS_MAX: usize = 16;
 /// The memory of the chunks on their way to the stores, in bytes. It covers the time of a sync at the speed of a fast network.
 pub(crate) const SENDING_BYTES_MAX: usize = 32 << 20;
 
-/// The memory of the chunks that other nodes have sent to this store, in bytes, for the same reason.
+/// The memory of the chunks that other nodes have sent to this store, in bytes, for the same reason. Like the one before and the
+/// one after, it grows with a budget above 2 GiB, so that several disks have work.
 pub(crate) const RECEIVING_BYTES_MAX: usize = 24 << 20;
 
 /// The memory of the chunks that a store fetches, in bytes. Clients keep most of the disk.
 pub(crate) const FETCHING_BYTES_MAX: usize = 16 << 20;
 
-/// The number of threads that read chunks: the queue depth at which an SSD is fast.
+/// The number of threads that read the chunks of one disk: the queue depth at which an SSD is fast.
 pub(crate) const READING_THREADS_MAX: usize = 16;
 
 /// The number of requests that one stream from another node may have open. It bounds the memory of their responses.

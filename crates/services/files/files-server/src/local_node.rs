@@ -6,11 +6,12 @@ use crate::limits::{
     WRITER_IDLE_MAX,
 };
 use crate::shared::{Shared, blocking};
+use crate::store::Decisions;
 use crate::stores::{self, Request, Response};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
-use synod_chunk_store::{ChunkName, ChunkReader, ChunkStore, IndexEntry, StoreError};
+use synod_chunk_store::{ChunkName, IndexEntry};
 use synod_consensus::StoreId;
 use synod_files_rules::procedures::{
     Cluster, Condition, Freeing, Held, Host, Peers, ReadResponse, Store, StoreWriter, Timing,
@@ -130,11 +131,21 @@ impl Store for LocalNode {
 
     async fn run<T: Send + 'static>(
         &self,
-        job: impl FnOnce(&mut dyn StoreWriter) -> Result<T, StoreError> + Send + 'static,
-    ) -> Result<Option<T>, Error> {
+        job: impl FnOnce(&mut dyn StoreWriter) -> T + Send + 'static,
+    ) -> Result<T, Error> {
+        self.shared.store.settle_working_disks().await;
         let shared = Arc::clone(&self.shared);
-        let work = move |store: &mut ChunkStore| job(&mut WriterThread { shared: &shared, store });
-        self.shared.store.run(work).await
+        let work =
+            move |decisions: &mut Decisions| job(&mut RunningJob { shared: &shared, decisions });
+        self.shared.store.decide(work).await
+    }
+
+    async fn cut_off(&self, names: Vec<ChunkName>) -> Result<BTreeSet<ChunkName>, Error> {
+        self.shared.store.cut_off(names).await
+    }
+
+    fn has_absent_disk(&self) -> bool {
+        self.shared.store.has_absent_disk()
     }
 
     async fn ask_to_confirm(&self, holder: StoreId, held: Vec<Held>) -> Option<Vec<bool>> {
@@ -145,29 +156,28 @@ impl Store for LocalNode {
     }
 }
 
-/// What a job has on the thread that writes the store.
-struct WriterThread<'a> {
+/// What a job has while it holds the store's order.
+struct RunningJob<'a> {
     shared: &'a Shared,
-    store: &'a mut ChunkStore,
+    decisions: &'a mut Decisions,
 }
 
-impl StoreWriter for WriterThread<'_> {
+impl StoreWriter for RunningJob<'_> {
     fn placement(&self) -> Option<Arc<Placement>> {
         self.shared.cluster.placement().ok()
     }
 
-    fn reader(&self) -> ChunkReader {
-        self.store.reader()
+    fn has_copy(&self, name: ChunkName) -> bool {
+        self.decisions.has_copy(name)
     }
 
     fn is_suspect(&self, name: ChunkName) -> bool {
         self.shared.backlog.is_suspect(name)
     }
 
-    fn free(&mut self, chunks: &[IndexEntry], _: Freeing<'_>) -> Result<(), StoreError> {
+    fn free(&mut self, chunks: &[IndexEntry], _: Freeing<'_>) {
         let names: Vec<ChunkName> = chunks.iter().map(|chunk| chunk.name).collect();
-        self.store.free(&names)?;
+        self.decisions.free(&names);
         self.shared.backlog.count_freed(names.len() as u64);
-        Ok(())
     }
 }

@@ -5,8 +5,8 @@
 
 use crate::Error;
 use crate::limits::{
-    DOWNLOADS_MAX, FETCHING_BYTES_MAX, LISTINGS_MAX, READ_BYTES_MAX, SENDING_BYTES_MAX,
-    WAIT_TIMEOUT,
+    DOWNLOADS_MAX, FETCHING_BYTES_MAX, LISTINGS_MAX, READ_BYTES_MAX, RECEIVING_BYTES_MAX,
+    SENDING_BYTES_MAX, WAIT_TIMEOUT,
 };
 use std::sync::Arc;
 use synod_chunk_store::{BLOCK_BYTES, CHUNK_BYTES_MAX};
@@ -14,11 +14,16 @@ use synod_memory::{Pool, Reservation};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout, timeout_at};
 
+/// How far the budgets of chunks on their way grow with the memory. That keeps a few dozen disks busy; more would only wait.
+const GROWTH_MAX: usize = 16;
+
 #[derive(Debug)]
 pub(crate) struct Memory {
     filling: Pool,
     pub(crate) sending: Budget,
-    /// The chunks that the store is fetching.
+    /// The chunks that other nodes have sent.
+    pub(crate) receiving: Budget,
+    /// The chunks that the store is fetching, or moving between its disks.
     pub(crate) fetching: Budget,
     /// One permit for each thread that may hash.
     pub(crate) hashing: Budget,
@@ -56,10 +61,14 @@ impl Budget {
 impl Memory {
     pub(crate) fn new(of_node: &synod_memory::Memory) -> Self {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        let grown = |bytes| of_node.budget.proportional(bytes).min(GROWTH_MAX * bytes);
         Self {
             filling: of_node.uploads.clone(),
-            sending: Budget::new(of_node.for_clients.scaled(SENDING_BYTES_MAX)),
-            fetching: Budget::new(FETCHING_BYTES_MAX),
+            sending: Budget::new(
+                of_node.for_clients.scaled(SENDING_BYTES_MAX).max(grown(SENDING_BYTES_MAX)),
+            ),
+            receiving: Budget::new(RECEIVING_BYTES_MAX.max(grown(RECEIVING_BYTES_MAX))),
+            fetching: Budget::new(FETCHING_BYTES_MAX.max(grown(FETCHING_BYTES_MAX))),
             // One core stays with consensus and the other clients.
             hashing: Budget::new(cores.max(2) - 1),
             downloads: Budget::new(of_node.limit_for_clients(DOWNLOADS_MAX)),

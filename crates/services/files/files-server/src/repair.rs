@@ -69,6 +69,9 @@ impl Repair {
     /// Returns whether more is to be done at once.
     async fn step(&mut self, shared: &Arc<Shared>) -> Result<bool, Error> {
         let is_behind = follow(shared).await?;
+        if shared.store.is_opening() {
+            return Ok(is_behind);
+        }
         let has_examined = examine_due(shared).await?;
         Ok(self.walk_on(shared).await? || has_examined || is_behind)
     }
@@ -115,7 +118,7 @@ async fn examine_due(shared: &Arc<Shared>) -> Result<bool, Error> {
         return Ok(false);
     }
     // A slow disk may not have written the chunks yet for which these pieces are here.
-    shared.store.settle().await?;
+    shared.store.settle_working_disks().await;
     let (mut spans, mut found): (Vec<_>, _) =
         (due.iter().map(|(id, _)| Span::of(*id)).collect(), BTreeMap::new());
     while !spans.is_empty() {

@@ -1,11 +1,12 @@
 //! Starts and stops a node's work on files.
 
 use crate::cluster::Cluster;
+use crate::disks::{self, Disks};
 use crate::key_locks::KeyLocks;
 use crate::limits::{KEEP_DELETED_DEFAULT, RETENTION_MAX_DEFAULT, STREAM_PIECE_BYTES};
 use crate::memory::Memory;
 use crate::shared::Shared;
-use crate::store::{Medium, Store};
+use crate::store::Store;
 use crate::stores::{Stores, serve};
 use crate::{Files, MasterKeys, collect, expire, master_keys, principals, repair, usage};
 use futures::FutureExt;
@@ -31,7 +32,13 @@ pub const DIRECTORY: &str = "chunks";
 pub struct FilesOptions {
     /// The store's directory. It is created when the first chunk arrives.
     pub directory: PathBuf,
-    /// The space that the store leaves free on its disk, in bytes; `None` for 5%, and at least 4 GiB.
+    /// The directories of further disks, as [`disk_path`](crate::disk_path) returns them. Those that are new are added.
+    pub disks: Vec<PathBuf>,
+    /// The cluster's id, which marks its disks.
+    pub cluster: u64,
+    /// The id of the cluster that this one continues, whose disks it may take.
+    pub recovered_from: Option<u64>,
+    /// The space that the store leaves free on each disk, in bytes; `None` for the defaults in [`limits`](crate::limits).
     pub reserve_bytes: Option<u64>,
     /// How long a deleted object stays readable for downloads that have begun. The leader's setting counts.
     pub keep_deleted: Duration,
@@ -51,6 +58,9 @@ impl FilesOptions {
     pub fn new(directory: PathBuf) -> Self {
         Self {
             directory,
+            disks: Vec::new(),
+            cluster: 0,
+            recovered_from: None,
             reserve_bytes: None,
             keep_deleted: KEEP_DELETED_DEFAULT,
             retention_max: RETENTION_MAX_DEFAULT,
@@ -62,7 +72,7 @@ impl FilesOptions {
 }
 
 /// Takes the reason why the service cannot go on.
-type Failure = watch::Sender<Option<String>>;
+pub(crate) type Failure = watch::Sender<Option<String>>;
 
 /// A node's store and its background work. Every member runs one, whether or not clients use it.
 #[derive(Debug)]
@@ -83,8 +93,7 @@ impl FilesService {
         peers: Arc<dyn Peers>,
         options: FilesOptions,
     ) -> Result<Self, String> {
-        let medium = Medium::Directory(options.directory.clone());
-        Self::start_on(medium, access_control, peers, options).await
+        Self::start_on(None, access_control, peers, options).await
     }
 
     /// Like [`FilesService::start`], but the store is on `disk` instead of in [`FilesOptions::directory`], and a task writes it
@@ -98,24 +107,25 @@ impl FilesService {
         options: FilesOptions,
         disk: SimDisk,
     ) -> Result<Self, String> {
-        Self::start_on(Medium::Simulated(disk), access_control, peers, options).await
+        Self::start_on(Some(disk), access_control, peers, options).await
     }
 
     async fn start_on(
-        medium: Medium,
+        simulated: Option<SimDisk>,
         access_control: AccessControl,
         peers: Arc<dyn Peers>,
         options: FilesOptions,
     ) -> Result<Self, String> {
         let failure = Failure::new(None);
         let environment = access_control.as_node(Context::new(GroupId::META)).environment().clone();
-        let open_store = {
+        let store = Arc::new(Store::new(&options, Arc::clone(&environment.services_reserve_bytes)));
+        let start_disks = {
             let options = options.clone();
-            let failure = failure.clone();
-            let shared_reserve_bytes = Arc::clone(&environment.services_reserve_bytes);
-            move || Store::open(medium, &options, shared_reserve_bytes, failure)
+            let store = Arc::clone(&store);
+            let memory = environment.memory.budget;
+            move || Disks::start(&options, memory, simulated, &store)
         };
-        let store = tokio::task::spawn_blocking(open_store)
+        let disks = tokio::task::spawn_blocking(start_disks)
             .await
             .map_err(|error| format!("cannot open the store of chunks: {error}"))??;
         let shared = Arc::new(Shared {
@@ -124,8 +134,9 @@ impl FilesService {
             started: Instant::now(),
             cluster: Cluster::new(peers.store(), &access_control),
             store,
+            disks,
             stores: Stores::new(peers),
-            backlog: repair::Backlog::default(),
+            backlog: Arc::default(),
             writers: tokio::sync::Mutex::default(),
             key_locks: KeyLocks::default(),
             memory: Memory::new(&environment.memory),
@@ -142,7 +153,7 @@ impl FilesService {
         let shared = Arc::clone(&self.files.shared);
         self.spawn("serves chunks", serve(Arc::clone(&shared)));
         self.spawn("repairs chunks", repair::repair(Arc::clone(&shared)));
-        self.spawn("verifies chunks", repair::scrub(Arc::clone(&shared)));
+        self.spawn("keeps the disks", disks::keep(Arc::clone(&shared), self.failure.clone()));
         self.spawn("watches segments", repair::watch_segments(Arc::clone(&shared)));
         self.spawn("keeps the store's note", repair::keep_note(Arc::clone(&shared)));
         self.spawn("watches the master key", master_keys::watch(Arc::clone(&shared)));

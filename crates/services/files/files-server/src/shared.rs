@@ -1,6 +1,7 @@
 //! What the requests and the background tasks of a node share.
 
 use crate::cluster::Cluster;
+use crate::disks::Disks;
 use crate::error::STOPPING;
 use crate::key_locks::KeyLocks;
 use crate::local_node::LocalNode;
@@ -11,7 +12,7 @@ use crate::stores::Stores;
 use crate::usage::LastTally;
 use crate::{Error, FilesOptions};
 use std::sync::atomic::AtomicU64;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use synod_files_rules::procedures::Writers;
 use synod_pacer::Turn;
 use tokio::runtime::Handle;
@@ -26,9 +27,10 @@ pub(crate) struct Shared {
     /// The moment from which procedures count their time.
     pub(crate) started: Instant,
     pub(crate) cluster: Cluster,
-    pub(crate) store: Store,
+    pub(crate) store: Arc<Store>,
+    pub(crate) disks: Disks,
     pub(crate) stores: Stores,
-    pub(crate) backlog: Backlog,
+    pub(crate) backlog: Arc<Backlog>,
     pub(crate) writers: tokio::sync::Mutex<Writers<LocalNode>>,
     pub(crate) key_locks: KeyLocks,
     pub(crate) memory: Memory,

@@ -23,13 +23,13 @@ pub struct StoreStatus {
     pub condition: Condition,
     /// Whether it has yet to compare all its chunks with the pieces. Until then it may have more problems than it reports.
     pub is_comparing: bool,
-    /// The number of chunks on its disk.
+    /// The number of chunks on its disks.
     pub chunks: u64,
     /// Their size in bytes.
     pub bytes: u64,
-    /// The free space of its disk, in bytes.
+    /// The free space of the disks that take chunks, in bytes.
     pub free_bytes: u64,
-    /// The size of its disk, in bytes.
+    /// Their size, in bytes.
     pub total_bytes: u64,
     /// The space that it leaves free, in bytes.
     pub reserve_bytes: u64,
@@ -172,9 +172,6 @@ impl Files {
     }
 
     async fn statuses(&self, request: Request, limit: Duration) -> Vec<MemberStore> {
-        let mut members = self.shared.cluster.meta.members();
-        members.retain(|member| !member.name.is_empty());
-        members.sort_by(|one, other| one.name.cmp(&other.name));
         let describe = |Member { id, name, .. }| {
             let asked = self.ask(id, request.clone(), limit);
             async move {
@@ -183,26 +180,40 @@ impl Files {
                 MemberStore { id, name, status }
             }
         };
-        join_all(members.into_iter().map(describe)).await
+        join_all(self.members_by_name().into_iter().map(describe)).await
     }
 
-    async fn ask(&self, member: u64, request: Request, limit: Duration) -> Option<Response> {
+    /// The members that have joined.
+    pub(crate) fn members_by_name(&self) -> Vec<Member> {
+        let mut members = self.shared.cluster.meta.members();
+        members.retain(|member| !member.name.is_empty());
+        members.sort_by(|one, other| one.name.cmp(&other.name));
+        members
+    }
+
+    pub(crate) async fn ask(
+        &self,
+        member: u64,
+        request: Request,
+        limit: Duration,
+    ) -> Option<Response> {
         let asked = stores::ask(&self.shared, StoreId(member), request);
         tokio::time::timeout(limit, asked).await.ok().flatten()
     }
 }
 
 pub(crate) fn own_status(shared: &Shared) -> StoreStatus {
-    let (usage, space, summary) =
-        (shared.store.usage(), shared.store.space().ok(), shared.backlog.summary());
+    let usage = shared.store.usage();
+    let room = shared.store.room();
+    let summary = shared.backlog.summary();
     StoreStatus {
         condition: shared.store.condition(),
-        is_comparing: summary.is_comparing,
+        is_comparing: summary.is_comparing || shared.store.is_opening(),
         chunks: usage.chunks,
         bytes: usage.bytes,
-        free_bytes: space.map_or(0, |(space, _)| space.free_bytes),
-        total_bytes: space.map_or(0, |(space, _)| space.total_bytes),
-        reserve_bytes: space.map_or(0, |(_, reserve_bytes)| reserve_bytes),
+        free_bytes: room.free_bytes,
+        total_bytes: room.total_bytes,
+        reserve_bytes: room.reserve_bytes,
         unexamined: summary.unexamined,
         problems: summary.problems,
         fetched: summary.fetched,

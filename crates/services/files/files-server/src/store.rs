@@ -1,57 +1,87 @@
-//! This node's store of chunks. One thread writes, so concurrent chunks share a sync; any thread reads.
+//! This node's store of chunks: the disks that are in service, and the choice among them. `disks.rs` puts them in and takes them out.
 //!
 //! # Invariants
-//! - A chunk is acknowledged only after its sync.
 //! - The store accepts chunks only while group 0 has this member's note, and that note does not say that the member leaves. So the
 //!   removal of a member knows whether to wait for its chunks.
+//! - The chunks of a disk that is out of service are neither listed nor confirmed.
 //! - A node that never gets a chunk has no directory for them.
 
+mod copies;
+mod disk;
+mod guard;
 mod medium;
 mod queue;
+#[cfg(test)]
+mod tests;
 mod writer;
 
+pub(crate) use copies::{Copies, Decisions};
+pub(crate) use disk::ChunkDisk;
+pub use disk::Room;
+pub(crate) use guard::{Guard, GuardedDisk, Health};
 pub(crate) use medium::Medium;
 
-use crate::limits::{READING_THREADS_MAX, WAIT_TIMEOUT, default_reserve_bytes};
-use crate::memory::Budget;
-use crate::shared::blocking;
+use crate::limits::WAIT_TIMEOUT;
+use crate::shared::lock;
 use crate::status::Condition;
 use crate::{Error, FilesOptions};
-use queue::Queue;
-use std::collections::BTreeSet;
-use std::io;
-use std::ops::Bound::Included;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
-use synod_chunk_store::{
-    Blocks, Chunk, ChunkName, ChunkReader, ChunkStore, IndexEntry, ReadError, StoreError, Usage,
-};
+use futures::future::{join_all, try_join_all};
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, OnceLock};
+use synod_chunk_store::{Chunk, ChunkName, ReadError, Usage};
 use synod_consensus::GroupId;
 use synod_files_rules::Span;
-use synod_files_rules::limits::COMPARED_CHUNKS_MAX;
 use synod_files_rules::procedures::Admission;
 use synod_pacer::Pacer;
-use synod_storage::Space;
-use tokio::sync::{Notify, oneshot, watch};
-use writer::Job;
+use tokio::sync::{Notify, watch};
+
+/// Tells the disks of a member apart. It is random, and changes when a disk gets another owner.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) struct DiskId(pub(crate) u64);
+
+impl DiskId {
+    /// The directory `chunks` in the data directory.
+    pub(crate) const BUILT_IN: Self = Self(0);
+}
+
+/// Whether a disk of the store is in service.
+#[derive(Clone, Debug)]
+pub(crate) enum Presence {
+    /// The first attempt to open it has not ended. Repair waits for that, or it would fetch what the disk has.
+    Opening,
+    Open(Arc<ChunkDisk>),
+    /// With the cause.
+    Failed(String),
+}
+
+#[derive(Debug)]
+struct Slot {
+    presence: Presence,
+    takes_chunks: bool,
+}
 
 #[derive(Debug)]
 pub(crate) struct Store {
-    jobs: Queue,
-    common: Arc<Common>,
-    reading: Budget,
+    pub(crate) policy: Arc<Policy>,
+    slots: Mutex<BTreeMap<DiskId, Slot>>,
+    /// Whether disks of the configuration have yet to be looked at. No chunk is accepted meanwhile.
+    awaits_disks: AtomicBool,
+    /// Held by whatever confirms or frees copies.
+    order: Arc<tokio::sync::Mutex<()>>,
+    spare_copies: Mutex<Option<Span>>,
+    /// Tells that there are spare copies, or that a disk is to be emptied.
+    pub(crate) needs_tidying: Notify,
     /// Tells that a chunk waits for the note.
     pub(crate) needs_note: Notify,
 }
 
-/// What the writer shares with the readers.
+/// What the writers of all disks go by.
 #[derive(Debug)]
-struct Common {
-    medium: Medium,
+pub(crate) struct Policy {
     reserve_bytes: Option<u64>,
     /// See [`synod_catalog::Reserve::Shared`].
     shared_reserve_bytes: Arc<AtomicU64>,
-    reader: OnceLock<ChunkReader>,
     pacer: Pacer,
     /// The group whose bulk work the chunks are, once this node has one of its own to pace.
     group: OnceLock<GroupId>,
@@ -59,69 +89,158 @@ struct Common {
 }
 
 impl Store {
-    /// Opens the store if it exists, which may take seconds. A failure of the disk is sent to `failed`.
-    pub(crate) fn open(
-        medium: Medium,
-        options: &FilesOptions,
-        shared_reserve_bytes: Arc<AtomicU64>,
-        failed: watch::Sender<Option<String>>,
-    ) -> Result<Self, String> {
-        let common = Arc::new(Common {
-            medium,
+    /// A store without disks.
+    pub(crate) fn new(options: &FilesOptions, shared_reserve_bytes: Arc<AtomicU64>) -> Self {
+        let policy = Policy {
             reserve_bytes: options.reserve_bytes,
             shared_reserve_bytes,
-            reader: OnceLock::new(),
             pacer: options.pacer.clone(),
             group: OnceLock::new(),
             admission: watch::Sender::new(Admission::Unnoted),
-        });
-        let jobs = Queue::start(&common, failed)?;
-        Ok(Self {
-            jobs,
-            common,
-            reading: Budget::new(READING_THREADS_MAX),
+        };
+        Self {
+            policy: Arc::new(policy),
+            slots: Mutex::default(),
+            awaits_disks: AtomicBool::new(false),
+            order: Arc::default(),
+            spare_copies: Mutex::default(),
+            needs_tidying: Notify::new(),
             needs_note: Notify::new(),
-        })
+        }
     }
 
-    /// Ends the thread after the jobs before, and flushes the index.
+    /// Says which disks the store has, and whether each takes chunks. New ones count as being opened.
+    pub(crate) fn set_disks(&self, disks: &BTreeMap<DiskId, bool>) {
+        let mut slots = lock(&self.slots);
+        slots.retain(|id, _| disks.contains_key(id));
+        for (&id, &takes_chunks) in disks {
+            let slot =
+                slots.entry(id).or_insert(Slot { presence: Presence::Opening, takes_chunks });
+            slot.takes_chunks = takes_chunks;
+            slot.tell_disk();
+        }
+    }
+
+    /// Puts a disk in service, or takes it out. A disk that the store no longer has is ignored.
+    pub(crate) fn set_presence(&self, id: DiskId, presence: Presence) {
+        if let Some(slot) = lock(&self.slots).get_mut(&id) {
+            slot.presence = presence;
+            slot.tell_disk();
+        }
+    }
+
+    pub(crate) fn presence(&self, id: DiskId) -> Option<Presence> {
+        lock(&self.slots).get(&id).map(|slot| slot.presence.clone())
+    }
+
+    /// The disk, if it is in service.
+    pub(crate) fn disk(&self, id: DiskId) -> Option<Arc<ChunkDisk>> {
+        lock(&self.slots).get(&id)?.disk().cloned()
+    }
+
+    pub(crate) fn set_awaits_disks(&self, awaits_disks: bool) {
+        self.awaits_disks.store(awaits_disks, Ordering::SeqCst);
+    }
+
+    /// The disks in service. Those that take no chunks come first, so that a search in this order finds a chunk that is moving.
+    pub(crate) fn disks(&self) -> Vec<Arc<ChunkDisk>> {
+        let mut disks: Vec<_> =
+            lock(&self.slots).values().filter_map(Slot::disk).cloned().collect();
+        disks.sort_by_cached_key(|disk| disk.takes_chunks());
+        disks
+    }
+
+    /// Whether the store does not know yet which of its disks work.
+    pub(crate) fn is_opening(&self) -> bool {
+        self.awaits_disks.load(Ordering::SeqCst) || self.is_opening_a_disk()
+    }
+
+    pub(crate) fn is_opening_a_disk(&self) -> bool {
+        lock(&self.slots).values().any(|slot| matches!(slot.presence, Presence::Opening))
+    }
+
+    /// Whether the store may have chunks that it does not list.
+    pub(crate) fn has_absent_disk(&self) -> bool {
+        self.awaits_disks.load(Ordering::SeqCst)
+            || lock(&self.slots).values().any(|slot| slot.disk().is_none())
+    }
+
+    /// Whether every chunk that the store lists can be read.
+    pub(crate) fn is_responsive(&self) -> bool {
+        self.disks().iter().all(|disk| disk.guard().works())
+    }
+
+    /// Whether the store may have chunks.
+    pub(crate) fn exists(&self) -> bool {
+        lock(&self.slots).values().any(|slot| slot.disk().is_none_or(|disk| disk.has_store()))
+    }
+
+    /// Ends the threads after the jobs before, and flushes the indexes.
     pub(crate) async fn close(&self) {
-        let (closed, done) = oneshot::channel();
-        if self.jobs.send(Job::Close(closed)).is_ok() {
-            let _ = done.await;
+        join_all(self.disks().iter().map(|disk| disk.close())).await;
+        // The locks of the disks end with them, although clients may keep the store.
+        for slot in lock(&self.slots).values_mut() {
+            if slot.disk().is_some_and(|disk| disk.is_guarded()) {
+                slot.presence = Presence::Failed("the node has stopped".into());
+            }
         }
     }
 
     /// Has written chunks reported to the pacer, as bulk work of the group of files.
     pub(crate) fn charge_to(&self, group: GroupId) {
-        self.common.group.get_or_init(|| group);
-    }
-
-    pub(crate) fn exists(&self) -> bool {
-        self.common.reader.get().is_some()
+        self.policy.group.get_or_init(|| group);
     }
 
     /// Takes effect for every chunk that is not written yet. [`Store::settle`] waits for the others.
     pub(crate) fn set_admission(&self, admission: Admission) {
-        self.common.admission.send_replace(admission);
+        self.policy.admission.send_replace(admission);
     }
 
     pub(crate) fn condition(&self) -> Condition {
-        self.common.condition()
+        if *self.policy.admission.borrow() == Admission::Leaving {
+            return Condition::Leaving;
+        }
+        let mut condition = Condition::Unreachable;
+        for disk in self.writable_disks() {
+            match disk.room() {
+                Ok(room) if room.is_full() => condition = Condition::Full,
+                Ok(_) => return Condition::Accepts,
+                Err(_) => {}
+            }
+        }
+        condition
     }
 
-    /// The space of the disk, and how much of it the store leaves free.
-    pub(crate) fn space(&self) -> io::Result<(Space, u64)> {
-        self.common.space()
+    /// The room of the disks that take chunks.
+    pub(crate) fn room(&self) -> Room {
+        let mut sum = Room::default();
+        for room in rooms_by_file_system(&self.writable_disks()) {
+            sum.free_bytes += room.free_bytes;
+            sum.total_bytes += room.total_bytes;
+            sum.reserve_bytes = sum.reserve_bytes.saturating_add(room.reserve_bytes);
+        }
+        sum
+    }
+
+    /// The bytes that fit on the disks that take chunks, without one of them.
+    pub(crate) fn spare_bytes_beside(&self, excluded: &Arc<ChunkDisk>) -> u64 {
+        let mut disks = self.writable_disks();
+        disks.retain(|disk| !Arc::ptr_eq(disk, excluded));
+        rooms_by_file_system(&disks).map(Room::spare_bytes).sum()
     }
 
     pub(crate) fn usage(&self) -> Usage {
-        self.common.reader.get().map(ChunkReader::usage).unwrap_or_default()
+        let mut sum = Usage::default();
+        for usage in self.disks().iter().map(|disk| disk.usage()) {
+            sum.chunks += usage.chunks;
+            sum.bytes += usage.bytes;
+        }
+        sum
     }
 
     /// Waits until the note is written, which the first chunk of a store needs.
     pub(crate) async fn admitted(&self) {
-        let mut admission = self.common.admission.subscribe();
+        let mut admission = self.policy.admission.subscribe();
         if *admission.borrow() == Admission::Unnoted {
             self.needs_note.notify_one();
             // The thread refuses the chunk if this does not happen.
@@ -133,134 +252,112 @@ impl Store {
         }
     }
 
-    /// Stores a verified chunk durably, once the store was [admitted](Self::admitted). With `replaces`, a copy that is there is
-    /// freed first.
-    pub(crate) async fn put(&self, chunk: Chunk, replaces: bool) -> Result<(), Condition> {
-        let (stored, result) = oneshot::channel();
-        self.jobs.send(Job::Put { chunk, replaces, stored }).map_err(|_| Condition::Unreachable)?;
-        result.await.unwrap_or(Err(Condition::Unreachable))
+    /// Stores a verified chunk durably, once the store was [admitted](Self::admitted). With `replaces`, no older copy stays.
+    pub(crate) async fn put(
+        self: &Arc<Self>,
+        chunk: Chunk,
+        replaces: bool,
+    ) -> Result<(), Condition> {
+        let name = chunk.name;
+        let disk = self.write(chunk, replaces).await?;
+        if replaces {
+            self.keep_only(vec![(name, disk)]).await.map_err(|_| Condition::Unreachable)?;
+        }
+        Ok(())
     }
 
-    /// Runs `work` on the thread, after all earlier jobs and before all later ones. `None` if there is no directory.
-    pub(crate) async fn run<T: Send + 'static>(
+    /// Writes a chunk to the first disk that takes it, and returns that disk.
+    pub(crate) async fn write(
         &self,
-        work: impl FnOnce(&mut ChunkStore) -> Result<T, StoreError> + Send + 'static,
-    ) -> Result<Option<T>, Error> {
-        let (done, result) = oneshot::channel();
-        let job = move |store: Option<&mut ChunkStore>| {
-            let _ = done.send(store.map(work).transpose()?);
-            Ok(())
-        };
-        self.jobs.send(Job::Run(Box::new(job)))?;
-        result.await.map_err(|_| Error::Unavailable("the store of chunks cannot write"))
+        chunk: Chunk,
+        replaces: bool,
+    ) -> Result<Arc<ChunkDisk>, Condition> {
+        let mut untried = self.writable_disks();
+        let mut refusal = Condition::Unreachable;
+        while let Some(position) = choose(&untried, chunk.name) {
+            let disk = untried.swap_remove(position);
+            let has_alternative = untried.iter().any(|other| is_promising(other));
+            let result = tokio::select! {
+                biased;
+                result = disk.put(chunk.clone(), replaces) => result,
+                _ = disk.guard().until(|health| *health == Health::Stalled), if has_alternative => continue,
+            };
+            match result {
+                Ok(()) => return Ok(disk),
+                Err(Condition::Leaving) => return Err(Condition::Leaving),
+                Err(Condition::Full) => refusal = Condition::Full,
+                Err(_) => {}
+            }
+        }
+        Err(refusal)
     }
 
-    /// Waits until the index has every chunk that was put before, unless it was refused.
+    /// Waits until the indexes have every chunk that was put before, unless it was refused. Fails if a disk cannot tell.
     pub(crate) async fn settle(&self) -> Result<(), Error> {
-        self.run(|_| Ok(())).await.map(drop)
-    }
-
-    /// Reads blocks without verifying them.
-    pub(crate) async fn read(
-        &self,
-        name: ChunkName,
-        first: u32,
-        count: u32,
-    ) -> Result<Result<Blocks, ReadError>, Error> {
-        let Some(reader) = self.common.reader.get().cloned() else {
-            return Ok(Err(ReadError::Missing));
-        };
-        let thread = self.reading.take(1).await;
-        blocking(move || {
-            let _thread = thread;
-            Ok::<_, Error>(reader.read(&name, first, count))
-        })
-        .await
-    }
-
-    /// Whether a chunk is there and fails a checksum.
-    pub(crate) async fn is_damaged(&self, chunk: IndexEntry) -> Result<bool, Error> {
-        let blocks = chunk.length.div_ceil(synod_chunk_store::BLOCK_BYTES as u32);
-        match self.read(chunk.name, 0, blocks).await? {
-            Ok(blocks) => Ok(blocks.data.len() != chunk.length as usize || !blocks.is_intact()),
-            Err(ReadError::Missing) => Ok(false),
-            Err(ReadError::Damaged(_)) => Ok(true),
-            Err(error) => Err(unreadable(&error)),
+        if self.is_opening() {
+            return Err(Error::Unavailable("this member is opening its disks"));
         }
+        try_join_all(self.disks().iter().map(|disk| disk.settle())).await.map(drop)
     }
 
-    /// The first chunks of each span, as [`synod_files_rules::State::compare`] needs them.
-    pub(crate) async fn list(
-        &self,
-        spans: Vec<Span>,
-    ) -> Result<Vec<(Span, Vec<IndexEntry>)>, Error> {
-        let reader = self.common.reader.get().cloned();
-        let list = move |span: Span| Ok((span, list(reader.as_ref(), span)?));
-        blocking(move || spans.into_iter().map(list).collect::<Result<_, Error>>()).await
+    /// Like [`Store::settle`], but it passes over the disks that do not work.
+    pub(crate) async fn settle_working_disks(&self) {
+        join_all(self.disks().iter().map(|disk| disk.settle())).await;
     }
 
-    /// [`Store::list`] for one span, on the caller's thread.
-    pub(crate) fn list_now(&self, span: Span) -> Result<Vec<IndexEntry>, Error> {
-        list(self.common.reader.get(), span)
-    }
-
-    /// Those of the chunks whose segments are missing, too short or cannot be opened.
-    pub(crate) async fn cut_off(
-        &self,
-        names: Vec<ChunkName>,
-    ) -> Result<BTreeSet<ChunkName>, Error> {
-        let Some(reader) = self.common.reader.get().cloned() else { return Ok(BTreeSet::new()) };
-        let check = move |name| match reader.is_cut_off(&name) {
-            Ok(false) => None,
-            Ok(true) | Err(ReadError::Damaged(_)) => Some(Ok(name)),
-            Err(error) => Some(Err(unreadable(&error))),
-        };
-        blocking(move || names.into_iter().filter_map(check).collect::<Result<_, Error>>()).await
-    }
-
-    /// See [`ChunkReader::has_lost_bytes`].
-    pub(crate) async fn has_lost_bytes(&self) -> Result<bool, Error> {
-        let Some(reader) = self.common.reader.get().cloned() else { return Ok(false) };
-        blocking(move || {
-            reader.has_lost_bytes().map_err(|error| Error::Internal(error.to_string()))
-        })
-        .await
-    }
-
-    /// Where the scrub goes on.
-    pub(crate) fn bookmark(&self) -> Result<Option<ChunkName>, Error> {
-        let Some(reader) = self.common.reader.get() else { return Ok(None) };
-        reader.bookmark().map_err(|error| unreadable(&error))
+    fn writable_disks(&self) -> Vec<Arc<ChunkDisk>> {
+        if self.awaits_disks.load(Ordering::SeqCst) {
+            return Vec::new();
+        }
+        let slots = lock(&self.slots);
+        slots.values().filter(|slot| slot.takes_chunks).filter_map(Slot::disk).cloned().collect()
     }
 }
 
-impl Common {
-    fn space(&self) -> io::Result<(Space, u64)> {
-        let space = match self.reader.get() {
-            Some(reader) => reader.space()?,
-            None => self.medium.space_without_store()?,
-        };
-        let default =
-            default_reserve_bytes(space).max(self.shared_reserve_bytes.load(Ordering::Relaxed));
-        Ok((space, self.reserve_bytes.unwrap_or(default)))
+impl Slot {
+    fn disk(&self) -> Option<&Arc<ChunkDisk>> {
+        match &self.presence {
+            Presence::Open(disk) => Some(disk),
+            Presence::Opening | Presence::Failed(_) => None,
+        }
     }
 
-    fn condition(&self) -> Condition {
-        if *self.admission.borrow() == Admission::Leaving {
-            return Condition::Leaving;
-        }
-        match self.space() {
-            Ok((space, reserve_bytes)) if space.free_bytes < reserve_bytes => Condition::Full,
-            Ok(_) => Condition::Accepts,
-            Err(_) => Condition::Unreachable,
+    fn tell_disk(&self) {
+        if let Some(disk) = self.disk() {
+            disk.set_takes_chunks(self.takes_chunks);
         }
     }
 }
 
-fn list(reader: Option<&ChunkReader>, span: Span) -> Result<Vec<IndexEntry>, Error> {
-    let Some(reader) = reader else { return Ok(Vec::new()) };
-    let listed = reader.list(Included(span.first), Included(span.last), COMPARED_CHUNKS_MAX);
-    listed.map_err(|error| unreadable(&error))
+/// Directories on one file system count once.
+fn rooms_by_file_system(disks: &[Arc<ChunkDisk>]) -> impl Iterator<Item = Room> {
+    let rooms = disks.iter().filter_map(|disk| Some((disk.device(), disk.room().ok()?)));
+    rooms.collect::<BTreeMap<_, _>>().into_values()
+}
+
+fn is_promising(disk: &ChunkDisk) -> bool {
+    disk.guard().works() && !disk.last_room().is_full()
+}
+
+/// The position of the disk for a chunk. The shortest queue wins, so that all disks work at once, and a slow one gets less. Among
+/// equals the chances follow the free space, so that all become full together.
+fn choose(disks: &[Arc<ChunkDisk>], name: ChunkName) -> Option<usize> {
+    let ranks: Vec<_> =
+        disks.iter().map(|disk| (!is_promising(disk), disk.queued_bytes())).collect();
+    let best = ranks.iter().min()?;
+    let equals = (0..disks.len()).filter(|position| ranks[*position] == *best);
+    let weight = |position: usize| u128::from(disks[position].last_room().spare_bytes()) + 1;
+    let weighted: Vec<_> = equals.map(|position| (position, weight(position))).collect();
+
+    let total: u128 = weighted.iter().map(|(_, weight)| weight).sum();
+    let mut point = (total * u128::from(synod_codec::checksum(&name.0))) >> u32::BITS;
+    for (position, weight) in weighted {
+        if point < weight {
+            return Some(position);
+        }
+        point -= weight;
+    }
+    unreachable!("the point is below the sum of the weights")
 }
 
 fn unreadable(error: &ReadError) -> Error {

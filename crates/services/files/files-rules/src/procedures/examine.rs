@@ -76,9 +76,6 @@ pub trait RepairedStore: Store + Peers {
     /// Has the store [`examine`] a piece soon.
     fn examine_soon(&self, piece: PieceId);
 
-    /// Those of the chunks whose segments are missing, too short or cannot be opened.
-    async fn cut_off(&self, names: Vec<ChunkName>) -> Result<BTreeSet<ChunkName>, Self::Error>;
-
     /// Reads a chunk, and returns whether it is there and fails a checksum.
     async fn is_damaged(&self, chunk: IndexEntry) -> Result<bool, Self::Error>;
 

@@ -1,7 +1,7 @@
 //! Finds out whether other members have the chunks of a store: before it frees misplaced ones, and before its member leaves.
 //!
 //! # Invariants
-//! A store confirms copies and frees misplaced ones only on its writer, each time by the newest placement. So it confirms no copy
+//! A store confirms copies and frees misplaced ones only in its jobs, each time by the newest placement. So it confirms no copy
 //! that it has decided to free, and frees none that it has confirmed for a newer row.
 
 use super::store::compare;
@@ -30,19 +30,18 @@ pub struct Held {
 pub async fn confirm_copies<S: Store>(store: &S, held: Vec<Held>) -> Result<Vec<bool>, S::Error> {
     let own = store.own();
     let count = held.len();
+    let cut_off = store.cut_off(held.iter().map(|chunk| chunk.name).collect()).await?;
     let confirm = move |writer: &mut dyn StoreWriter| {
-        let Some(newest) = writer.placement() else { return Ok(vec![false; count]) };
-        let reader = writer.reader();
+        let Some(newest) = writer.placement() else { return vec![false; count] };
         let is_reliable = |chunk: &Held| {
             newest.may_confirm(own, chunk.slot, chunk.version)
-                && matches!(reader.find(&chunk.name), Ok(Some(_)))
-                && reader.is_cut_off(&chunk.name) == Ok(false)
+                && writer.has_copy(chunk.name)
+                && !cut_off.contains(&chunk.name)
                 && !writer.is_suspect(chunk.name)
         };
-        Ok(held.iter().map(is_reliable).collect())
+        held.iter().map(is_reliable).collect()
     };
-    let confirmed = store.run(confirm).await?;
-    Ok(confirmed.unwrap_or_else(|| vec![false; count]))
+    store.run(confirm).await
 }
 
 /// Frees the misplaced chunks that all holders have confirmed, and returns the others.
@@ -63,7 +62,7 @@ pub(super) async fn hand_over<S: Store>(
     let own = store.own();
     let free_confirmed = move |writer: &mut dyn StoreWriter| {
         // Not by `asked`: since then, this store may have confirmed these copies to others.
-        let Some(newest) = writer.placement() else { return Ok(misplaced) };
+        let Some(newest) = writer.placement() else { return misplaced };
         let mut freed = Vec::new();
         let mut kept = Vec::new();
         for (chunk, confirmers) in misplaced.into_iter().zip(confirmers) {
@@ -73,11 +72,10 @@ pub(super) async fn hand_over<S: Store>(
                 kept.push(chunk);
             }
         }
-        writer.free(&freed, Freeing::HandedOver(&asked))?;
-        Ok(kept)
+        writer.free(&freed, Freeing::HandedOver(&asked));
+        kept
     };
-    let kept = store.run(free_confirmed).await?;
-    Ok(kept.unwrap_or_default())
+    store.run(free_confirmed).await
 }
 
 /// Counts the chunks that would not be safe without this member. The store must accept none any more.
@@ -87,8 +85,10 @@ pub(super) async fn count_unconfirmed<S: Store>(store: &S) -> Result<HandOver, S
     let mut spans = vec![Span::ALL];
     let mut unconfirmed = 0;
     while !spans.is_empty() {
+        let had_absent_disk = store.has_absent_disk();
         let findings = compare(store, spans).await?;
-        let needed = findings.matching(may_be_relied_on);
+        let has_absent_disk = had_absent_disk || store.has_absent_disk();
+        let needed = findings.matching(|finding| may_be_relied_on(finding, has_absent_disk));
         for confirmers in ask_holders(store, &placement, &needed).await {
             if !placement.may_leave(confirmers.len()) {
                 unconfirmed += 1;
@@ -99,11 +99,13 @@ pub(super) async fn count_unconfirmed<S: Store>(store: &S) -> Result<HandOver, S
     Ok(HandOver { unconfirmed, rows: placement.version(), members: placement.members().clone() })
 }
 
-fn may_be_relied_on(finding: Finding) -> bool {
+fn may_be_relied_on(finding: Finding, has_absent_disk: bool) -> bool {
     match finding {
         // An upload may have counted an uncommitted chunk towards its quorum.
         Finding::InPlace | Finding::Misplaced | Finding::Uncommitted => true,
-        Finding::Missing | Finding::Garbage => false,
+        // The last copy may be on that disk.
+        Finding::Missing => has_absent_disk,
+        Finding::Garbage => false,
     }
 }
 

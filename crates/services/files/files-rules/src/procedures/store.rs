@@ -2,8 +2,9 @@
 
 use super::{Cluster, Held};
 use crate::{Finding, Placement, Span};
+use std::collections::BTreeSet;
 use std::sync::Arc;
-use synod_chunk_store::{ChunkName, ChunkReader, IndexEntry, StoreError};
+use synod_chunk_store::{ChunkName, IndexEntry};
 use synod_consensus::StoreId;
 
 /// Whether group 0 lets a store take chunks.
@@ -26,7 +27,7 @@ pub enum Freeing<'a> {
     HandedOver(&'a Placement),
 }
 
-/// A member's own store. A single writer carries out its jobs in order.
+/// A member's own store, on one disk or several. Its jobs run one after the other.
 pub trait Store: Cluster {
     /// The first chunks of each span, as [`State::compare`](crate::State::compare) needs them.
     async fn list(&self, spans: Vec<Span>) -> Result<Vec<(Span, Vec<IndexEntry>)>, Self::Error>;
@@ -34,29 +35,35 @@ pub trait Store: Cluster {
     /// Waits until the index has every chunk that the store has accepted before this call.
     async fn settle(&self) -> Result<(), Self::Error>;
 
-    /// Runs a job on the writer, after all earlier chunks are synced. `None` if the store has never had a chunk.
+    /// Runs a job, after the earlier chunks of the disks that work are synced.
     async fn run<T: Send + 'static>(
         &self,
-        job: impl FnOnce(&mut dyn StoreWriter) -> Result<T, StoreError> + Send + 'static,
-    ) -> Result<Option<T>, Self::Error>;
+        job: impl FnOnce(&mut dyn StoreWriter) -> T + Send + 'static,
+    ) -> Result<T, Self::Error>;
+
+    /// Those of the chunks whose segments are missing, too short or cannot be opened.
+    async fn cut_off(&self, names: Vec<ChunkName>) -> Result<BTreeSet<ChunkName>, Self::Error>;
+
+    /// Whether a disk is out of service, so that the store may have chunks that it does not list.
+    fn has_absent_disk(&self) -> bool;
 
     /// Has another member [confirm its copies](super::confirm_copies). `None` if it fails; the caller limits the time.
     async fn ask_to_confirm(&self, holder: StoreId, held: Vec<Held>) -> Option<Vec<bool>>;
 }
 
-/// What a job sees on the writer of a store. No other job runs meanwhile.
+/// What a job sees of a store. No other job runs meanwhile.
 pub trait StoreWriter {
     /// The newest placement that the member knows; `None` if it cannot be read.
     fn placement(&self) -> Option<Arc<Placement>>;
 
-    /// Reads the store.
-    fn reader(&self) -> ChunkReader;
+    /// Whether a disk that works has the chunk, and no job has freed it.
+    fn has_copy(&self, name: ChunkName) -> bool;
 
     /// Whether a copy has failed a checksum, and was neither verified nor replaced since.
     fn is_suspect(&self, name: ChunkName) -> bool;
 
-    /// Frees chunks.
-    fn free(&mut self, chunks: &[IndexEntry], reason: Freeing<'_>) -> Result<(), StoreError>;
+    /// Frees chunks. Later jobs do not see them, even if their disk has yet to erase them.
+    fn free(&mut self, chunks: &[IndexEntry], reason: Freeing<'_>);
 }
 
 /// What a store has found in the beginnings of some spans.

@@ -107,7 +107,7 @@ impl Backlog {
     }
 
     /// What the store knows that it lacks, without the [awaited](Self::awaited) pieces.
-    pub(super) fn facts(&self) -> StoreFacts {
+    pub(crate) fn facts(&self) -> StoreFacts {
         let (walked, rows) = *self.walked.borrow();
         let inner = lock(&self.inner);
         let is_unexamined = |name: &&ChunkName| {
@@ -141,7 +141,7 @@ impl Backlog {
     }
 
     /// Asks for a walk that begins after this call. Until its end, the store does not count as complete.
-    pub(super) fn require_walk(&self) {
+    pub(crate) fn require_walk(&self) {
         lock(&self.inner).require_walk();
     }
 

@@ -6,10 +6,12 @@ use crate::limits::{
     LAST_COPY_GRACE, RECHECKED_PIECES_MAX, SURVEY_INTERVAL_MIN, SURVEY_REST_FACTOR,
 };
 use crate::shared::{Shared, blocking};
+use crate::store::ChunkDisk;
+use futures::future::join_all;
 use std::sync::Arc;
 use synod_access::{FindingKind, MemberProblem};
 use synod_catalog::StoreFacts;
-use synod_chunk_store::ChunkStore;
+use synod_chunk_store::{ChunkStore, ReadError};
 use synod_files_rules::PieceId;
 use tokio::time::{Instant, sleep};
 
@@ -20,7 +22,9 @@ const UNUSABLE: FindingKind = FindingKind::new("files-unusable");
 /// during uploads.
 pub(crate) async fn store_facts(shared: &Arc<Shared>) -> Result<StoreFacts, Error> {
     let problems = shared.cluster.meta.environment().problems.current();
-    if problems.iter().any(|problem| problem.kind == UNUSABLE) || follow(shared).await? {
+    let is_unusable = problems.iter().any(|problem| problem.kind == UNUSABLE);
+    let is_unsure = shared.store.is_opening() || !shared.store.is_responsive();
+    if is_unusable || is_unsure || follow(shared).await? {
         return Ok(StoreFacts::default());
     }
     // In this order: a piece stops being awaited only once its problems are counted.
@@ -61,11 +65,33 @@ pub(crate) async fn watch_segments(shared: Arc<Shared>) {
 
 /// If a segment has vanished or shrunk, the store is incomplete until a walk has found the chunks that were in it.
 pub(crate) async fn survey_segments(shared: &Shared) -> Result<(), Error> {
-    shared.store.space().map_err(|error| Error::Internal(error.to_string()))?;
-    if shared.store.has_lost_bytes().await? {
-        let left = shared.store.run(ChunkStore::begin_anew).await;
-        shared.backlog.require_walk();
-        left?;
+    let disks = shared.store.disks();
+    join_all(disks.iter().map(|disk| survey_disk(shared, disk))).await.into_iter().collect()
+}
+
+async fn survey_disk(shared: &Shared, disk: &ChunkDisk) -> Result<(), Error> {
+    disk.room().map_err(|error| Error::Internal(error.to_string()))?;
+    let backlog = Arc::clone(&shared.backlog);
+    let surveyed = disk.access(move |reader| {
+        let has_lost_bytes = reader.has_lost_bytes()?;
+        // Here, because the caller does not wait for a disk that stalls, and no later survey finds this loss again.
+        if has_lost_bytes {
+            backlog.require_walk();
+        }
+        Ok(has_lost_bytes)
+    });
+    match surveyed.await?.transpose() {
+        Ok(Some(true)) => {
+            let left = disk.run(ChunkStore::begin_anew).await;
+            // Chunks may have gone to a file without a name until now.
+            shared.backlog.require_walk();
+            left
+        }
+        Ok(Some(false) | None) => Ok(()),
+        Err(ReadError::Damaged(cause) | ReadError::Failed(cause)) if disk.is_guarded() => {
+            disk.guard().fail(cause);
+            Ok(())
+        }
+        Err(error) => Err(Error::Internal(error.to_string())),
     }
-    Ok(())
 }

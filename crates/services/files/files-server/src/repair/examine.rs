@@ -3,7 +3,6 @@
 use crate::Error;
 use crate::local_node::LocalNode;
 use crate::memory::Share;
-use std::collections::BTreeSet;
 use synod_chunk_store::{Chunk, ChunkName, IndexEntry};
 use synod_files_rules::procedures::{Condition, RepairEvent, RepairedStore};
 use synod_files_rules::{ChunkId, PieceId};
@@ -26,10 +25,6 @@ impl RepairedStore for LocalNode {
 
     fn examine_soon(&self, piece: PieceId) {
         self.shared.backlog.hint(piece);
-    }
-
-    async fn cut_off(&self, names: Vec<ChunkName>) -> Result<BTreeSet<ChunkName>, Error> {
-        self.shared.store.cut_off(names).await
     }
 
     async fn is_damaged(&self, chunk: IndexEntry) -> Result<bool, Error> {
@@ -74,10 +69,10 @@ impl RepairedStore for LocalNode {
 /// Why this store takes no chunk.
 fn refusal(condition: Condition) -> &'static str {
     match condition {
-        Condition::Full => "the disk has no space above the reserve, or no file descriptor is left",
+        Condition::Full => "no disk has space above the reserve, or no file descriptor is left",
         Condition::Leaving => "this member was asked to leave the cluster",
         Condition::Accepts | Condition::Slow | Condition::Unreachable => {
-            "the store cannot use its disk, or the cluster has not recorded yet that it has chunks"
+            "the store cannot use its disks, or the cluster has not recorded yet that it has chunks"
         }
     }
 }

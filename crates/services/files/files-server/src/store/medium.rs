@@ -1,15 +1,24 @@
-//! Where a store keeps its chunks.
+//! Where one disk of a store keeps its chunks.
 
+use super::GuardedDisk;
+use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::{fmt, io};
 use synod_chunk_store::{ChunkStore, StoreError, StoreOptions};
-use synod_storage::{Disk, MemoryEngine, SimDisk, Space};
+use synod_storage::{Disk, MemoryEngine, RealDisk, SimDisk, Space};
 
 #[derive(Debug)]
 pub(crate) enum Medium {
-    /// A directory, which the first chunk creates.
+    /// A directory on the file system of the log, which the first chunk creates. The node cannot outlive that disk.
     Directory(PathBuf),
+    /// A disk that may fail or hang by itself.
+    Guarded {
+        segments: Arc<GuardedDisk>,
+        /// The directory that has the index.
+        index: PathBuf,
+        /// Whether neither the log nor the operating system needs its space.
+        is_dedicated: bool,
+    },
     /// A disk in memory. Each start rebuilds the index from its segments.
     Simulated(SimDisk),
 }
@@ -19,13 +28,21 @@ impl Medium {
     pub(super) fn has_store(&self) -> bool {
         match self {
             Self::Directory(directory) => directory.exists(),
+            Self::Guarded { .. } => true,
             Self::Simulated(disk) => disk.used_bytes() > 0,
         }
     }
 
-    pub(super) fn open_or_create_store(&self) -> Result<ChunkStore, StoreError> {
+    pub(super) fn open_or_create_store(&self, cache_bytes: u64) -> Result<ChunkStore, StoreError> {
         match self {
-            Self::Directory(directory) => ChunkStore::open_directory(directory),
+            Self::Directory(directory) => {
+                let segments = RealDisk::open(directory)
+                    .map_err(|error| StoreError::Failed(format!("opening it failed: {error}")))?;
+                ChunkStore::open_with_index_in(Arc::new(segments), directory, cache_bytes)
+            }
+            Self::Guarded { segments, index, .. } => {
+                ChunkStore::open_with_index_in(segments.clone(), index, cache_bytes)
+            }
             Self::Simulated(disk) => {
                 let index = Arc::new(MemoryEngine::new());
                 ChunkStore::open(Arc::new(disk.clone()), index, StoreOptions::default())
@@ -39,16 +56,8 @@ impl Medium {
             Self::Directory(directory) => {
                 Space::of(directory.parent().ok_or(io::ErrorKind::NotFound)?)
             }
+            Self::Guarded { segments, .. } => segments.space(),
             Self::Simulated(disk) => disk.space(),
-        }
-    }
-}
-
-impl fmt::Display for Medium {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Directory(directory) => write!(f, "{}", directory.display()),
-            Self::Simulated(_) => f.write_str("memory"),
         }
     }
 }

@@ -1,15 +1,15 @@
-//! Brings jobs to the store's writer, which runs on a thread of its own. On a simulated disk nothing blocks, so there it is a task:
+//! Brings jobs to a disk's writer, which runs on a thread of its own. On a simulated disk nothing blocks, so there it is a task:
 //! virtual time would not wait for a thread.
 
+use super::Medium;
+use super::disk::Common;
 use super::writer::{Job, Writer};
-use super::{Common, Medium};
 use crate::Error;
 use crate::error::STOPPING;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, mpsc};
 use synod_chunk_store::StoreError;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
-use tokio::sync::watch;
 
 /// The memory budgets of those who send chunks bound its length.
 #[derive(Debug)]
@@ -19,21 +19,17 @@ pub(super) enum Queue {
 }
 
 impl Queue {
-    /// Starts the writer. If that fails later, it ends, and sends the reason to `failed`.
-    pub(super) fn start(
-        common: &Arc<Common>,
-        failed: watch::Sender<Option<String>>,
-    ) -> Result<Self, String> {
-        let place = common.medium.to_string();
-        let explain = move |error: StoreError| format!("the store of chunks in {place}: {error}");
-        let writer = Writer::open(Arc::clone(common)).map_err(&explain)?;
+    /// Starts the writer. If that fails later, it ends, and tells the disk's guard.
+    pub(super) fn start(common: &Arc<Common>) -> Result<Self, String> {
+        let writer = Writer::open(Arc::clone(common)).map_err(cause_of)?;
+        let guard = Arc::clone(&common.guard);
         let report = move |ended: Result<(), StoreError>| {
             if let Err(error) = ended {
-                failed.send_replace(Some(explain(error)));
+                guard.fail(cause_of(error));
             }
         };
         match common.medium {
-            Medium::Directory(_) => {
+            Medium::Directory(_) | Medium::Guarded { .. } => {
                 let (queue, jobs) = mpsc::channel();
                 std::thread::Builder::new()
                     .name("chunks".to_owned())
@@ -55,6 +51,13 @@ impl Queue {
             Self::ToThread(queue) => queue.send(job).map_err(|_| STOPPING),
             Self::ToTask(queue) => queue.send(job).map_err(|_| STOPPING),
         }
+    }
+}
+
+fn cause_of(error: StoreError) -> String {
+    match error {
+        StoreError::Failed(cause) => cause,
+        full @ StoreError::Full => full.to_string(),
     }
 }
 

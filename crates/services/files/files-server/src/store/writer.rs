@@ -1,6 +1,6 @@
-//! The single writer of the store. What arrives during one sync is the batch of the next.
+//! The single writer of a disk. What arrives during one sync is the batch of the next.
 
-use super::{Admission, Common};
+use super::disk::Common;
 use crate::status::Condition;
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -78,7 +78,8 @@ impl Writer {
 
     /// Whether the next sync may cover another chunk.
     fn batch_has_space(&mut self) -> bool {
-        if self.common.group.get().is_some_and(|group| self.common.pacer.paces(*group)) {
+        let policy = &self.common.policy;
+        if policy.group.get().is_some_and(|group| policy.pacer.paces(*group)) {
             self.paced_at = Some(Instant::now());
         }
         let was_paced = self.paced_at.is_some_and(|at| at.elapsed() < SMALL_BATCHES_FOR);
@@ -89,7 +90,7 @@ impl Writer {
     fn open_or_create_store(&mut self) -> Result<&mut ChunkStore, StoreError> {
         let store = match self.store.take() {
             Some(store) => store,
-            None => self.common.medium.open_or_create_store()?,
+            None => self.common.medium.open_or_create_store(self.common.cache_bytes)?,
         };
         self.common.reader.get_or_init(|| store.reader());
         Ok(self.store.insert(store))
@@ -101,7 +102,7 @@ impl Writer {
         replaces: bool,
         stored: Acknowledgement,
     ) -> Result<(), StoreError> {
-        if let Some(refusal) = self.reason_to_refuse() {
+        if let Some(refusal) = self.common.refusal() {
             _ = stored.send(Err(refusal));
             return Ok(());
         }
@@ -114,15 +115,6 @@ impl Writer {
             Err(error) => return Err(error),
         }
         Ok(())
-    }
-
-    fn reason_to_refuse(&self) -> Option<Condition> {
-        let is_noted = *self.common.admission.borrow() != Admission::Unnoted;
-        match self.common.condition() {
-            Condition::Accepts if is_noted => None,
-            Condition::Accepts => Some(Condition::Unreachable),
-            refusal => Some(refusal),
-        }
     }
 
     fn append(&mut self, chunk: &Chunk, replaces: bool) -> Result<(), StoreError> {
@@ -154,9 +146,9 @@ impl Writer {
         self.store.as_mut().expect("an append has opened the store").sync()?;
         let synced_bytes = std::mem::take(&mut self.unsynced_bytes);
         if synced_bytes >= BULK_BYTES
-            && let Some(group) = self.common.group.get()
+            && let Some(group) = self.common.policy.group.get()
         {
-            self.common.pacer.wrote_bulk(*group);
+            self.common.policy.pacer.wrote_bulk(*group);
         }
         for stored in self.unsynced.drain(..) {
             _ = stored.send(Ok(()));

@@ -2,6 +2,7 @@
 
 use super::{Request, Response};
 use crate::Error;
+use crate::disks::{self, own_disks};
 use crate::limits::READ_BYTES_MAX;
 use crate::local_node::LocalNode;
 use crate::repair::survey_segments;
@@ -41,6 +42,11 @@ async fn try_answer(shared: &Arc<Shared>, request: Request) -> Result<Response, 
             Response::Status(own_status(shared))
         }
         Request::Lost => Response::Lost(shared.backlog.lost_blobs()),
+        Request::Disks => Response::Disks(own_disks(shared)),
+        Request::ChangeDisk(change) => match disks::change(shared, &change).await {
+            Ok(()) => Response::Disks(own_disks(shared)),
+            Err(error) => Response::DiskRefused(error.to_string()),
+        },
     })
 }
 

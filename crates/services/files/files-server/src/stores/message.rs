@@ -2,6 +2,7 @@
 
 use super::frame::Frame;
 use crate::status::{Condition, Problems, StoreStatus};
+use crate::{DiskChange, DiskState, DiskStatus, NewDisk, Room};
 use bytes::Bytes;
 use synod_chunk_store::{Blocks, Chunk, ChunkName, NAME_BYTES};
 use synod_codec::{DecodeError, Reader, Writer};
@@ -29,6 +30,10 @@ pub(crate) enum Request {
     },
     /// Name the blobs of which no member has an intact copy.
     Lost,
+    /// Describe each disk.
+    Disks,
+    /// Add or remove a disk, and describe each afterwards.
+    ChangeDisk(DiskChange),
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -44,6 +49,9 @@ pub(crate) enum Response {
     Lost(Vec<Blob>),
     /// The store cannot respond now, or does not know the request.
     Failed,
+    Disks(Vec<DiskStatus>),
+    /// The disks have not changed, for this reason.
+    DiskRefused(String),
 }
 
 impl Request {
@@ -61,6 +69,13 @@ impl Request {
             Self::Status => out.u8(5),
             Self::Check { verifies } => out.u8(6).bool(*verifies),
             Self::Lost => out.u8(7),
+            Self::Disks => out.u8(8),
+            Self::ChangeDisk(DiskChange::Add(NewDisk { path, adopts, shares })) => {
+                out.u8(9).string(path).bool(*adopts).bool(*shares)
+            }
+            Self::ChangeDisk(DiskChange::Remove { path, forces }) => {
+                out.u8(10).string(path).bool(*forces)
+            }
         };
         Frame { id, head: out.into_bytes(), payload }
     }
@@ -81,6 +96,16 @@ impl Request {
             5 => Self::Status,
             6 => Self::Check { verifies: fields.bool()? },
             7 => Self::Lost,
+            8 => Self::Disks,
+            9 => Self::ChangeDisk(DiskChange::Add(NewDisk {
+                path: fields.string()?,
+                adopts: fields.bool()?,
+                shares: fields.bool()?,
+            })),
+            10 => Self::ChangeDisk(DiskChange::Remove {
+                path: fields.string()?,
+                forces: fields.bool()?,
+            }),
             other => return Err(DecodeError::UnknownTag("request to a store", other.into())),
         })
     }
@@ -98,6 +123,8 @@ impl Response {
             Self::Status(status) => write_status(out.u8(6), status),
             Self::Lost(blobs) => write_list(out.u8(7), blobs, |out, it| out.raw(&it.0)),
             Self::Failed => out.u8(8),
+            Self::Disks(disks) => write_list(out.u8(9), disks, write_disk),
+            Self::DiskRefused(reason) => out.u8(10).string(reason),
         };
         Frame { id, head: out.into_bytes(), payload }
     }
@@ -113,6 +140,8 @@ impl Response {
             6 => Self::Status(status(fields)?),
             7 => Self::Lost(list(fields, |it| array(it).map(Blob))?),
             8 => Self::Failed,
+            9 => Self::Disks(list(fields, disk)?),
+            10 => Self::DiskRefused(fields.string()?),
             other => return Err(DecodeError::UnknownTag("response of a store", other.into())),
         })
     }
@@ -202,6 +231,33 @@ fn status(fields: &mut Reader) -> Result<StoreStatus, DecodeError> {
     })
 }
 
+fn write_disk<'a>(out: &'a mut Writer, disk: &DiskStatus) -> &'a mut Writer {
+    let Room { free_bytes, total_bytes, reserve_bytes } = disk.room;
+    out.string(&disk.path).u8(disk.state as u8).string(&disk.cause);
+    [disk.chunks, disk.bytes, free_bytes, total_bytes, reserve_bytes]
+        .into_iter()
+        .fold(out, Writer::varint)
+}
+
+fn disk(fields: &mut Reader) -> Result<DiskStatus, DecodeError> {
+    let path = fields.string()?;
+    let tag = fields.u8()?;
+    let found = DiskState::ALL.into_iter().find(|state| *state as u8 == tag);
+    let state = found.ok_or(DecodeError::UnknownTag("state of a disk", tag.into()))?;
+    Ok(DiskStatus {
+        path,
+        state,
+        cause: fields.string()?,
+        chunks: fields.varint()?,
+        bytes: fields.varint()?,
+        room: Room {
+            free_bytes: fields.varint()?,
+            total_bytes: fields.varint()?,
+            reserve_bytes: fields.varint()?,
+        },
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -209,7 +265,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn whatever_is_decoded_is_encoded_to_the_same_message(tag in 0u8..10, rest in prop::collection::vec(0u8..4, 0..90)) {
+        fn whatever_is_decoded_is_encoded_to_the_same_message(tag in 0u8..12, rest in prop::collection::vec(0u8..4, 0..90)) {
             let frame = Frame { id: 1, head: [&[tag], &rest[..]].concat().into(), payload: Bytes::from_static(b"x") };
             if let Ok(request) = Request::decode(frame.clone()) {
                 prop_assert_eq!(Request::decode(request.frame(1)), Ok(request));

@@ -3,8 +3,7 @@
 use super::answer::answer;
 use super::frame::Frame;
 use super::{Request, Response};
-use crate::limits::{RECEIVING_BYTES_MAX, STORE_TIMEOUT, STREAM_REQUESTS_MAX};
-use crate::memory::Budget;
+use crate::limits::{STORE_TIMEOUT, STREAM_REQUESTS_MAX};
 use crate::shared::Shared;
 use futures::stream::{FuturesUnordered, StreamExt};
 use std::collections::{BTreeMap, VecDeque};
@@ -24,15 +23,15 @@ const STREAMS_PER_MEMBER_MAX: usize = 4;
 pub(crate) fn serve(shared: Arc<Shared>) -> impl Future<Output = ()> {
     let mut opened = shared.stores.peers.take_streams(Service::CHUNKS);
     async move {
-        let (memory, mut tasks) = (Arc::new(Budget::new(RECEIVING_BYTES_MAX)), JoinSet::new());
+        let mut tasks = JoinSet::new();
         let mut streams: BTreeMap<_, VecDeque<AbortHandle>> = BTreeMap::new();
         while let Some((member, stream)) = opened.recv().await {
             while tasks.try_join_next().is_some() {}
-            let (shared, memory) = (Arc::clone(&shared), Arc::clone(&memory));
+            let shared = Arc::clone(&shared);
             let of_member = streams.entry(member).or_default();
             of_member.retain(|it| !it.is_finished());
             of_member.push_back(tasks.spawn(async move {
-                let ended = serve_stream(&shared, stream.into_stream(), &memory).await;
+                let ended = serve_stream(&shared, stream.into_stream()).await;
                 debug!(%member, "a stream from a gateway has ended: {ended:?}");
             }));
             if of_member.len() > STREAMS_PER_MEMBER_MAX {
@@ -42,7 +41,7 @@ pub(crate) fn serve(shared: Arc<Shared>) -> impl Future<Output = ()> {
     }
 }
 
-async fn serve_stream(shared: &Arc<Shared>, mut stream: Stream, memory: &Budget) -> io::Result<()> {
+async fn serve_stream(shared: &Arc<Shared>, mut stream: Stream) -> io::Result<()> {
     stream.move_to_current_runtime()?;
     let (reading, mut writing) = stream.into_split();
     let mut reading = BufReader::new(reading);
@@ -51,7 +50,7 @@ async fn serve_stream(shared: &Arc<Shared>, mut stream: Stream, memory: &Budget)
     let receive = async {
         loop {
             let begun = Frame::begin(&mut reading).await?;
-            let share = memory.take(begun.payload_bytes).await;
+            let share = shared.memory.receiving.take(begun.payload_bytes).await;
             // A gateway that pauses in the middle of a chunk must not keep the memory.
             let frame = timeout(STORE_TIMEOUT, begun.finish(&mut reading)).await??;
             requests.send((frame, share)).await.map_err(|_| io::ErrorKind::BrokenPipe)?;

@@ -73,13 +73,12 @@ impl Cluster {
     pub(crate) async fn serve(&mut self, name: &str, node: Node, reserve_bytes: u64) {
         let directory = self.data(name).join(synod_files_server::DIRECTORY);
         let options = FilesOptions {
-            pacer: synod_pacer::Pacer::default(),
-            directory,
+            cluster: node.handle().cluster().0,
             reserve_bytes: Some(reserve_bytes),
             keep_deleted: Duration::ZERO,
             retention_max: Duration::MAX,
-            master_keys: Default::default(),
             stream_piece_bytes: synod_files_server::limits::PART_BYTES_MIN,
+            ..FilesOptions::new(directory)
         };
         let control = AccessControl::from(node.handle());
         let access = control.as_node(Context::new(GroupId::DEFAULT));
