@@ -317,6 +317,15 @@ groups:
           description: "If its free space is below --files-reserve-bytes, enlarge the disk or delete files."
           command: synod files status
 
+      - alert: SynodFilesDiskFailed
+        expr: synod_files_path_failed{job=~".*synod.*"} == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot use its disk {{ $labels.path }}."
+          description: "The member fetches those chunks onto its other disks. Mount, replace or remove the disk."
+          command: synod disk list
+
       - alert: SynodDiskCorruptsData
         expr: increase(synod_files_replaced_chunks_total{job=~".*synod.*"}[1h]) > 0
         labels: {severity: warning}

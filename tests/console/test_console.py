@@ -142,6 +142,7 @@ def test_pages(run: Run) -> None:
         cluster.gateway("n1").request("PUT", "empty").expect(200, "creating a bucket")
         visit("buckets", "/console/files", (), BUCKET, "empty", "accepts")
         expect(tab.column("buckets")[-1] == "empty", f"the smallest bucket is not the last: {tab.column('buckets')}")
+        visit("disks", "/console/files", (), "chunks\tin use")
         visit("files", "/console/files", (BUCKET, "documents/"), "notes.txt")
         visit("file", "/console/files", (BUCKET, "documents/", "notes.txt"), "The second line.")
         visit("topics", "/console/topics", (), "orders\t10\t55")
@@ -177,7 +178,9 @@ def test_pages(run: Run) -> None:
         expect("bucket" in tab.column("objects", 2), f"no bucket is among the objects: {tab.text('#objects')}")
         visit("slow", "/console/slow", (), "etcd ")
         visit("not-found", "/no/such/page", (), "Go to the overview", status=404)
-        visit("overview", "/", (), "The cluster is well.", "leader", "orders", "Latency, p99", "etcd", "s3")
+        # The disk is the host's.
+        verdict = "% full, with" if cluster.findings("disk-nearly-full", user=None) else "The cluster is well."
+        visit("overview", "/", (), verdict, "leader", "orders", "Latency, p99", "etcd", "s3")
         expect_resources(tab)
 
         for name, trouble in (("n3", "member-down"), ("n2", "no-majority")):

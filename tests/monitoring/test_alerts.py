@@ -293,6 +293,20 @@ def rotting(run: Run, damaged: list[str]) -> Steps:
             yield cluster, prometheus
 
 
+@causes("SynodFilesDiskFailed")
+def test_missing_disk(run: Run) -> Steps:
+    """A disk for files vanishes."""
+    with running(run) as cluster, watching(cluster) as prometheus:
+        disk, away = cluster.directory / "disk", cluster.directory / "away"
+        disk.mkdir()
+        cluster.run("disk", "add", "n1", str(disk), "--shared")
+        yield cluster, prometheus
+        disk.rename(away)
+        yield cluster, prometheus
+        away.rename(disk)
+        yield cluster, prometheus
+
+
 @causes("SynodDiskCorruptsData")
 def test_bit_rot(run: Run) -> Steps:
     """A bit flips in one replica of a file."""

@@ -59,7 +59,7 @@ use synod_cli::connection::Cluster;
 use synod_cli::output::Report;
 use synod_cli::problem::Problem;
 use synod_cli::{CommandFuture, Global};
-use synod_transfer_commands::files::Files;
+use synod_transfer_commands::files::{Disks, Files};
 use synod_transfer_commands::{consume, produce};
 
 /// The client commands.
@@ -113,6 +113,9 @@ pub enum Command {
     /// Store and read files, and check that they have all their copies
     #[command(subcommand)]
     Files(Files),
+    /// Show, add and remove the disks that members keep files on
+    #[command(subcommand)]
+    Disk(Disks),
     /// Write messages to a topic
     #[command(after_help = produce::HELP)]
     Produce(produce::Produce),
@@ -197,6 +200,7 @@ async fn dispatch(
         Command::Member(command) => command.run(&cluster, global).await,
         Command::Cluster(command) => command.run(&cluster, global.output, local).await,
         Command::Keyspace(command) => command.run(&cluster, global).await,
+        Command::Disk(command) => command.run(&cluster, global.output).await,
         Command::Files(command) => command.run(&cluster, global.output).await,
         Command::Produce(command) => command.run(&cluster, global).await,
         Command::Consume(command) => command.run(&cluster, global).await,

@@ -2,6 +2,7 @@
 
 mod abandon_restore;
 mod bucket;
+mod disk;
 mod download;
 mod get;
 mod health;
@@ -21,6 +22,7 @@ mod upload;
 mod uploads;
 
 pub use abandon_restore::{end_restore, lost_objects};
+pub use disk::Disks;
 pub use health::warnings;
 
 use clap::Subcommand;

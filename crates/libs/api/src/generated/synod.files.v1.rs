@@ -25,7 +25,7 @@ pub struct Object {
     #[prost(bool, tag = "7")]
     pub has_public_acl: bool,
 }
-/// The chunks on one member's disk.
+/// The chunks on one member's disks.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Store {
     #[prost(uint64, tag = "1")]
@@ -118,6 +118,156 @@ pub mod store {
             }
         }
     }
+}
+/// A directory in which a member keeps chunks.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Disk {
+    #[prost(string, tag = "1")]
+    pub path: ::prost::alloc::string::String,
+    #[prost(enumeration = "disk::State", tag = "2")]
+    pub state: i32,
+    /// Why it has failed, was refused, or cannot be emptied.
+    #[prost(string, tag = "3")]
+    pub cause: ::prost::alloc::string::String,
+    /// These are 0 unless it is in service.
+    #[prost(uint64, tag = "4")]
+    pub chunks: u64,
+    #[prost(uint64, tag = "5")]
+    pub bytes: u64,
+    #[prost(uint64, tag = "6")]
+    pub free_bytes: u64,
+    #[prost(uint64, tag = "7")]
+    pub total_bytes: u64,
+    #[prost(uint64, tag = "8")]
+    pub reserve_bytes: u64,
+}
+/// Nested message and enum types in `Disk`.
+pub mod disk {
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
+    #[repr(i32)]
+    pub enum State {
+        InUse = 0,
+        /// It has less free space than its reserve.
+        Full = 1,
+        /// It keeps its chunks, and takes no more.
+        ReadOnly = 2,
+        /// Its chunks are moving to the member's other disks.
+        Removing = 3,
+        Opening = 4,
+        /// An operation is overdue.
+        Stalled = 5,
+        Failed = 6,
+        /// It is configured, but the member has not taken it.
+        Refused = 7,
+    }
+    impl State {
+        /// String value of the enum field names used in the ProtoBuf definition.
+        ///
+        /// The values are not transformed in any way and thus are considered stable
+        /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+        pub fn as_str_name(&self) -> &'static str {
+            match self {
+                Self::InUse => "IN_USE",
+                Self::Full => "FULL",
+                Self::ReadOnly => "READ_ONLY",
+                Self::Removing => "REMOVING",
+                Self::Opening => "OPENING",
+                Self::Stalled => "STALLED",
+                Self::Failed => "FAILED",
+                Self::Refused => "REFUSED",
+            }
+        }
+        /// Creates an enum from field names used in the ProtoBuf definition.
+        pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+            match value {
+                "IN_USE" => Some(Self::InUse),
+                "FULL" => Some(Self::Full),
+                "READ_ONLY" => Some(Self::ReadOnly),
+                "REMOVING" => Some(Self::Removing),
+                "OPENING" => Some(Self::Opening),
+                "STALLED" => Some(Self::Stalled),
+                "FAILED" => Some(Self::Failed),
+                "REFUSED" => Some(Self::Refused),
+                _ => None,
+            }
+        }
+    }
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct MemberDisks {
+    #[prost(uint64, tag = "1")]
+    pub member: u64,
+    #[prost(string, tag = "2")]
+    pub name: ::prost::alloc::string::String,
+    /// The member does not respond.
+    #[prost(bool, tag = "3")]
+    pub is_silent: bool,
+    #[prost(message, repeated, tag = "4")]
+    pub disks: ::prost::alloc::vec::Vec<Disk>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListDisksRequest {}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ListDisksResponse {
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<
+        super::super::super::etcdserverpb::ResponseHeader,
+    >,
+    #[prost(message, repeated, tag = "2")]
+    pub members: ::prost::alloc::vec::Vec<MemberDisks>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AddDiskRequest {
+    /// Its name, or its id in hexadecimal.
+    #[prost(string, tag = "1")]
+    pub member: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub path: ::prost::alloc::string::String,
+    /// Take it although it has chunks of another cluster, and delete those that no file uses.
+    #[prost(bool, tag = "3")]
+    pub adopt: bool,
+    /// Take it although it has no file system of its own.
+    #[prost(bool, tag = "4")]
+    pub shared: bool,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct AddDiskResponse {
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<
+        super::super::super::etcdserverpb::ResponseHeader,
+    >,
+    #[prost(message, optional, tag = "2")]
+    pub member: ::core::option::Option<MemberDisks>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RemoveDiskRequest {
+    /// Its name, or its id in hexadecimal.
+    #[prost(string, tag = "1")]
+    pub member: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub path: ::prost::alloc::string::String,
+    /// Forget a failed disk although chunks are still missing.
+    #[prost(bool, tag = "3")]
+    pub force: bool,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct RemoveDiskResponse {
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<
+        super::super::super::etcdserverpb::ResponseHeader,
+    >,
+    #[prost(message, optional, tag = "2")]
+    pub member: ::core::option::Option<MemberDisks>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct StatusRequest {}
@@ -865,6 +1015,81 @@ pub mod files_client {
                 .insert(GrpcMethod::new("synod.files.v1.Files", "EndRestore"));
             self.inner.unary(req, path, codec).await
         }
+        /// For administrators. Works without a majority, too.
+        pub async fn list_disks(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ListDisksRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListDisksResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/synod.files.v1.Files/ListDisks",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("synod.files.v1.Files", "ListDisks"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// For administrators. The member opens the disk afterwards.
+        pub async fn add_disk(
+            &mut self,
+            request: impl tonic::IntoRequest<super::AddDiskRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::AddDiskResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/synod.files.v1.Files/AddDisk",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("synod.files.v1.Files", "AddDisk"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// For administrators. The member moves the chunks afterwards, and lists the disk until then.
+        pub async fn remove_disk(
+            &mut self,
+            request: impl tonic::IntoRequest<super::RemoveDiskRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RemoveDiskResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/synod.files.v1.Files/RemoveDisk",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("synod.files.v1.Files", "RemoveDisk"));
+            self.inner.unary(req, path, codec).await
+        }
         pub async fn list_buckets(
             &mut self,
             request: impl tonic::IntoRequest<super::ListBucketsRequest>,
@@ -1258,6 +1483,27 @@ pub mod files_server {
             tonic::Response<super::EndRestoreResponse>,
             tonic::Status,
         >;
+        /// For administrators. Works without a majority, too.
+        async fn list_disks(
+            &self,
+            request: tonic::Request<super::ListDisksRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListDisksResponse>,
+            tonic::Status,
+        >;
+        /// For administrators. The member opens the disk afterwards.
+        async fn add_disk(
+            &self,
+            request: tonic::Request<super::AddDiskRequest>,
+        ) -> std::result::Result<tonic::Response<super::AddDiskResponse>, tonic::Status>;
+        /// For administrators. The member moves the chunks afterwards, and lists the disk until then.
+        async fn remove_disk(
+            &self,
+            request: tonic::Request<super::RemoveDiskRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RemoveDiskResponse>,
+            tonic::Status,
+        >;
         async fn list_buckets(
             &self,
             request: tonic::Request<super::ListBucketsRequest>,
@@ -1640,6 +1886,135 @@ pub mod files_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = EndRestoreSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/synod.files.v1.Files/ListDisks" => {
+                    #[allow(non_camel_case_types)]
+                    struct ListDisksSvc<T: Files>(pub Arc<T>);
+                    impl<T: Files> tonic::server::UnaryService<super::ListDisksRequest>
+                    for ListDisksSvc<T> {
+                        type Response = super::ListDisksResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ListDisksRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Files>::list_disks(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ListDisksSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/synod.files.v1.Files/AddDisk" => {
+                    #[allow(non_camel_case_types)]
+                    struct AddDiskSvc<T: Files>(pub Arc<T>);
+                    impl<T: Files> tonic::server::UnaryService<super::AddDiskRequest>
+                    for AddDiskSvc<T> {
+                        type Response = super::AddDiskResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::AddDiskRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Files>::add_disk(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = AddDiskSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/synod.files.v1.Files/RemoveDisk" => {
+                    #[allow(non_camel_case_types)]
+                    struct RemoveDiskSvc<T: Files>(pub Arc<T>);
+                    impl<T: Files> tonic::server::UnaryService<super::RemoveDiskRequest>
+                    for RemoveDiskSvc<T> {
+                        type Response = super::RemoveDiskResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RemoveDiskRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Files>::remove_disk(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RemoveDiskSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

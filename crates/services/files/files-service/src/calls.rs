@@ -3,6 +3,7 @@
 //! [`synod_files_server::Files`] checks the rights to buckets and keys.
 
 mod convert;
+mod disks;
 mod get;
 mod put;
 
@@ -12,8 +13,8 @@ use synod_api::etcdserverpb::ResponseHeader;
 use synod_api::synod::files::v1 as pb;
 use synod_files_server::limits::{PAGE_RESULTS_MAX, PARTS_MAX};
 use synod_files_server::{
-    Action, Algorithm, ChecksumType, CompletedPart, Completion, Conditions, Deletion, Error, Etags,
-    ListRequest, Listed, Name, Problems, PutOptions, Refusal, Undeleted,
+    Action, Algorithm, ChecksumType, CompletedPart, Completion, Conditions, Deletion, DiskChange,
+    Error, Etags, ListRequest, Listed, Name, NewDisk, Problems, PutOptions, Refusal, Undeleted,
 };
 use synod_service::errors::{failure, invalid, not_here};
 use synod_service::{Call, ServiceBase};
@@ -140,6 +141,42 @@ impl pb::files_server::Files for Files {
         call.require_root().await?;
         let was_pending = self.files()?.end_restore(&call.access).await.map_err(status_of)?;
         Ok(Response::new(pb::EndRestoreResponse { header: header(&call), was_pending }))
+    }
+
+    async fn list_disks(
+        &self,
+        request: Request<pb::ListDisksRequest>,
+    ) -> Result<Response<pb::ListDisksResponse>, Status> {
+        let (call, pb::ListDisksRequest {}) = self.base.admit(request)?;
+        call.require_known_root().await?;
+        let members = self.files()?.disks(&call.access).await.map_err(disks::failure)?;
+        let members = members.into_iter().map(disks::member).collect();
+        Ok(Response::new(pb::ListDisksResponse { header: header(&call), members }))
+    }
+
+    async fn add_disk(
+        &self,
+        request: Request<pb::AddDiskRequest>,
+    ) -> Result<Response<pb::AddDiskResponse>, Status> {
+        let (call, pb::AddDiskRequest { member, path, adopt, shared }) =
+            self.base.admit(request)?;
+        call.require_root().await?;
+        let change = DiskChange::Add(NewDisk { path, adopts: adopt, shares: shared });
+        let changed = self.files()?.change_disk(&call.access, &member, change).await;
+        let member = Some(disks::member(changed.map_err(disks::failure)?));
+        Ok(Response::new(pb::AddDiskResponse { header: header(&call), member }))
+    }
+
+    async fn remove_disk(
+        &self,
+        request: Request<pb::RemoveDiskRequest>,
+    ) -> Result<Response<pb::RemoveDiskResponse>, Status> {
+        let (call, pb::RemoveDiskRequest { member, path, force }) = self.base.admit(request)?;
+        call.require_root().await?;
+        let change = DiskChange::Remove { path, forces: force };
+        let changed = self.files()?.change_disk(&call.access, &member, change).await;
+        let member = Some(disks::member(changed.map_err(disks::failure)?));
+        Ok(Response::new(pb::RemoveDiskResponse { header: header(&call), member }))
     }
 
     async fn list_buckets(

@@ -2,7 +2,7 @@
 
 use crate::limits::BUCKETS_IN_METRICS_MAX;
 use std::cmp::Reverse;
-use synod_files_server::{Bucket, Condition, Files, StoreStatus, Usage};
+use synod_files_server::{Bucket, Condition, DiskState, DiskStatus, Files, StoreStatus, Usage};
 use synod_frontend::MetricsText;
 
 /// Writes `synod_files_*`.
@@ -13,6 +13,35 @@ pub(super) fn write_all(text: &mut MetricsText, files: &Files) {
     let help = "Versions and uploads that lifecycle rules have expired while this member led.";
     text.single("synod_files_expired_total", "counter", help, files.expired());
     write_buckets(text, files.saved_usage().unwrap_or_default());
+    write_disks(text, &files.own_disks());
+}
+
+fn write_disks(text: &mut MetricsText, disks: &[DiskStatus]) {
+    type Value = fn(&DiskStatus) -> u64;
+    let gauges: [(&str, &str, Value); 6] = [
+        (
+            "failed",
+            "1 if a disk for files has failed, hangs or was refused, 0 otherwise.",
+            |disk| {
+                matches!(disk.state, DiskState::Stalled | DiskState::Failed | DiskState::Refused)
+                    .into()
+            },
+        ),
+        ("accepting", "1 if a disk takes chunks, 0 otherwise.", |disk| {
+            (disk.state == DiskState::InUse).into()
+        }),
+        ("chunks", "Chunks on a disk.", |disk| disk.chunks),
+        ("bytes", "Size of the chunks on a disk.", |disk| disk.bytes),
+        ("free_bytes", "Free space of a disk for files.", |disk| disk.room.free_bytes),
+        ("size_bytes", "Size of a disk for files.", |disk| disk.room.total_bytes),
+    ];
+    for (name, help, value) in gauges {
+        let name = format!("synod_files_path_{name}");
+        text.family(&name, "gauge", help);
+        for disk in disks {
+            text.sample(&name, &[("path", &disk.path)], value(disk));
+        }
+    }
 }
 
 fn write_buckets(text: &mut MetricsText, mut buckets: Vec<(Bucket, Usage)>) {
@@ -56,10 +85,10 @@ fn write(text: &mut MetricsText, store: &StoreStatus, is_restore_pending: bool) 
             "1 until this member has examined all its chunks.",
             store.is_comparing.into(),
         ),
-        ("chunks", "Chunks on this member's disk.", store.chunks),
-        ("chunk_bytes", "Size of the chunks on this member's disk.", store.bytes),
-        ("disk_free_bytes", "Free space of the disk that has the chunks.", store.free_bytes),
-        ("disk_size_bytes", "Size of the disk that has the chunks.", store.total_bytes),
+        ("chunks", "Chunks on this member's disks.", store.chunks),
+        ("chunk_bytes", "Size of the chunks on this member's disks.", store.bytes),
+        ("disk_free_bytes", "Free space of the disks that take chunks.", store.free_bytes),
+        ("disk_size_bytes", "Size of the disks that take chunks.", store.total_bytes),
         ("reserve_bytes", "Free space below which chunks are refused.", store.reserve_bytes),
         ("missing_chunks", "Chunks that this member should have and has not.", problems.missing),
         ("damaged_chunks", "Chunks that fail their checksums.", problems.damaged),

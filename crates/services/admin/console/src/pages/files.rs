@@ -9,11 +9,12 @@ use crate::visitor::{Visitor, answer};
 use crate::{shell, text};
 use std::cmp::Reverse;
 use synod_api::synod::files::v1::bucket::PublicAccess;
+use synod_api::synod::files::v1::disk::State;
 use synod_api::synod::files::v1::files_client::FilesClient;
 use synod_api::synod::files::v1::store::Condition;
 use synod_api::synod::files::v1::{
-    Bucket, GetRequest, ListBucketsRequest, ListRequest, LostRequest, Name, Object, StatusRequest,
-    Store,
+    Bucket, Disk, GetRequest, ListBucketsRequest, ListDisksRequest, ListRequest, LostRequest,
+    MemberDisks, Name, Object, StatusRequest, Store,
 };
 use synod_auth::{ALL_BUCKETS, Permission, Resource};
 use synod_frontend::http::Services;
@@ -179,7 +180,11 @@ async fn copies(visitor: &Visitor) -> Vec<Section> {
     if !visitor.is_root() {
         return Vec::new();
     }
-    let status = answer(client(visitor).status(StatusRequest {})).await;
+    let (mut one, mut other) = (client(visitor), client(visitor));
+    let (status, listed) = tokio::join!(
+        answer(one.status(StatusRequest {})),
+        answer(other.list_disks(ListDisksRequest {}))
+    );
     let has_lost =
         status.as_ref().is_ok_and(|status| status.stores.iter().any(|store| store.lost > 0));
     let stores = Section::new("copies", "Replicas and repair").of(status, |section, status| {
@@ -195,6 +200,8 @@ async fn copies(visitor: &Visitor) -> Vec<Section> {
             )
     });
     let mut sections = vec![stores.command(visitor.command(&["files", "status"], Vec::new()))];
+    // Below cluster version 5 there is no list, and each member has one disk.
+    sections.extend(listed.ok().map(|listed| disks(visitor, &listed.members)));
     if has_lost {
         let lost = answer(client(visitor).lost(LostRequest {})).await;
         let lost = Section::new("lost", "Lost files").of(lost, |section, lost| {
@@ -205,6 +212,42 @@ async fn copies(visitor: &Visitor) -> Vec<Section> {
         sections.push(lost.command(visitor.command(&["files", "lost"], Vec::new())));
     }
     sections
+}
+
+fn disks(visitor: &Visitor, members: &[MemberDisks]) -> Section {
+    let rows = members.iter().flat_map(|member| member.disks.iter().map(|it| disk(member, it)));
+    Section::new("disks", "Disks")
+        .table(
+            &["Member", "Path", "State", "Chunks", "Stored", "Disk", "Cause"],
+            rows,
+            "No member answers.",
+        )
+        .command(visitor.command(&["disk", "list"], Vec::new()))
+}
+
+fn disk(member: &MemberDisks, disk: &Disk) -> Vec<Cell> {
+    let (state, tone) = match disk.state() {
+        State::InUse => ("in use", Tone::Good),
+        State::ReadOnly => ("read-only", Tone::Plain),
+        State::Removing => ("removing", Tone::Plain),
+        State::Opening => ("opening", Tone::Plain),
+        State::Full => ("full", Tone::Warning),
+        State::Stalled => ("stalled", Tone::Warning),
+        State::Failed => ("failed", Tone::Bad),
+        State::Refused => ("refused", Tone::Bad),
+    };
+    let mut row =
+        vec![Cell::data(&member.name), Cell::data(&disk.path), Cell::plain(state).tone(tone)];
+    if disk.total_bytes > 0 {
+        row.extend([
+            Cell::count(disk.chunks),
+            Cell::size(disk.bytes),
+            Cell::disk(disk.free_bytes, disk.total_bytes),
+        ]);
+    }
+    row.resize(6, Cell::default());
+    row.push(Cell::sentence(&disk.cause));
+    row
 }
 
 fn store(store: &Store) -> Vec<Cell> {
