@@ -93,6 +93,7 @@ impl Init {
         let shared = [shared_defaults(&directories.data), self.set_all.clone()].concat();
         let machine =
             Machine::new(&self.node.machine, self.node.name.clone(), directories.clone(), &shared)?;
+        machine.check_disks(false)?;
         let names = self.constraints(&machine.client_host())?;
         let password = generate_password()?;
         Task::Init.begin(directories)?;

@@ -16,6 +16,11 @@ const PUBLIC_DIRECTORY_MODE: u32 = 0o755;
 /// The service may read its configuration, but not change it.
 const CONFIG_MODE: u32 = 0o640;
 
+/// Where `packaging/synod.service` lets the node write to disks.
+const WRITABLE: [&str; 2] = ["/mnt", "/srv"];
+
+const DROP_IN_DIRECTORY: &str = "/etc/systemd/system/synod.service.d";
+
 /// Writes the files for the node and for clients. `authorities` is the content of the CA file.
 pub(crate) fn configure(machine: &Machine, authorities: &str) -> Result<(), Problem> {
     let directories = &machine.directories;
@@ -24,7 +29,33 @@ pub(crate) fn configure(machine: &Machine, authorities: &str) -> Result<(), Prob
     write(&directories.public().join(ENDPOINTS_FILE), &(machine.plan.client_url() + "\n"), PUBLIC)?;
     write(&directories.profile(), &profile(), PUBLIC)?;
     write(&directories.config_file(), &machine.config, CONFIG_MODE)?;
-    directories.service_account().map_or(Ok(()), |account| hand_over(directories, account))
+    let Some(account) = directories.service_account() else { return Ok(()) };
+    hand_over(machine, account)?;
+    let_service_write(machine.plan.disks())
+}
+
+/// The package's service may write only where its unit says.
+fn let_service_write(disks: &[PathBuf]) -> Result<(), Problem> {
+    let Some(text) = drop_in(disks) else { return Ok(()) };
+    create_directory(Path::new(DROP_IN_DIRECTORY), PUBLIC_DIRECTORY_MODE)?;
+    write(&Path::new(DROP_IN_DIRECTORY).join("disks.conf"), &text, PUBLIC)
+}
+
+/// `None` if the unit covers all disks.
+fn drop_in(disks: &[PathBuf]) -> Option<String> {
+    let mut lines = String::new();
+    for disk in disks.iter().filter(|disk| !WRITABLE.iter().any(|parent| disk.starts_with(parent)))
+    {
+        // See "Quoting" in systemd.syntax(7), and "Specifiers" in systemd.unit(5).
+        let path = disk
+            .display()
+            .to_string()
+            .replace('\\', "\\\\")
+            .replace('"', "\\\"")
+            .replace('%', "%%");
+        lines += &format!("ReadWritePaths=\"-{path}\"\n");
+    }
+    (!lines.is_empty()).then(|| format!("[Service]\n{lines}"))
 }
 
 /// Saves root's password for the profile. It belongs to the account that ran `sudo`, whose commands then need no `sudo`.
@@ -45,10 +76,13 @@ fn profile() -> String {
     )
 }
 
-fn hand_over(directories: &Directories, Account { user, group }: Account) -> Result<(), Problem> {
+fn hand_over(machine: &Machine, Account { user, group }: Account) -> Result<(), Problem> {
+    let directories = &machine.directories;
     // Each directory comes after its files, so the account cannot replace them meanwhile.
     let below = |directory: &Path| WalkDir::new(directory).contents_first(true).into_iter();
-    for entry in below(&directories.data).chain(below(&directories.public())) {
+    // With the slash, a link leads to its target.
+    let disks = machine.plan.disks().iter().flat_map(|disk| below(&disk.join("")));
+    for entry in below(&directories.data).chain(below(&directories.public())).chain(disks) {
         change_owner(entry.map_err(incomplete)?.path(), Some(user), Some(group))?;
     }
     change_owner(&directories.config_file(), None, Some(group))
@@ -93,4 +127,18 @@ pub(crate) fn create_directory(path: &Path, mode: u32) -> Result<(), Problem> {
         let path = path.display();
         incomplete(format!("cannot create {path}: {error}; use sudo, or choose another directory"))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_service_may_write_to_every_disk() {
+        let unit = include_str!("../../../../packaging/synod.service");
+        assert!(unit.contains(&format!("\nReadWritePaths=-{}\n", WRITABLE.join(" -"))));
+        assert_eq!(drop_in(&["/mnt/a".into()]), None);
+        let expected = "[Service]\nReadWritePaths=\"-/disk 5%%\"\n";
+        assert_eq!(drop_in(&["/srv/b".into(), "/disk 5%".into()]).unwrap(), expected);
+    }
 }

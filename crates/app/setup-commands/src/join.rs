@@ -65,6 +65,7 @@ impl Join {
         let mut flags = self.node.machine.clone();
         flags.address = flags.address.or_else(|| address::towards(&token.address));
         let machine = Machine::new(&flags, self.node.name.clone(), directories.clone(), &[])?;
+        machine.check_disks(true)?;
         let pki = directories.pki();
         let is_first_attempt = !pki.path().exists();
         Task::Join.begin(directories)?;

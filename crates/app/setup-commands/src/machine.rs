@@ -58,6 +58,11 @@ pub struct MachineFlags {
     #[arg(long, env = DIRECTORY_VARIABLE, value_name = "DIRECTORY")]
     pub config_dir: Option<PathBuf>,
 
+    /// An empty directory for the chunks of files, on a disk of its own; can be repeated [default:
+    /// they go to the data directory]
+    #[arg(long, value_name = "DIRECTORY", value_parser = parse_disk)]
+    pub disk: Vec<String>,
+
     /// A flag of `synod start` for this node's configuration, such as zone=rack-1; can be repeated.
     /// An empty value closes a protocol's port, as in listen-kafka-urls=
     #[arg(long, value_name = "KEY=VALUE", value_parser = parse_setting)]
@@ -101,7 +106,9 @@ impl MachineFlags {
     ) -> Result<Machine, Problem> {
         let directories = Directories::of(self.config_dir.clone(), data_dir)?;
         progress::check_unconfigured(&directories, None)?;
-        Machine::new(self, name, directories, &[])
+        let machine = Machine::new(self, name, directories, &[])?;
+        machine.check_disks(false)?;
+        Ok(machine)
     }
 }
 
@@ -125,7 +132,9 @@ impl Machine {
     ) -> Result<Self, Problem> {
         let host = flags.address.clone().map_or_else(address::own, Ok)?;
         let defaults = defaults(&name.unwrap_or_else(host_name), &directories.data, &host);
-        let all = defaults.iter().chain(shared).chain(&flags.set);
+        let disks =
+            (!flags.disk.is_empty()).then(|| format!("files-disks={}", flags.disk.join(",")));
+        let all = defaults.iter().chain(shared).chain(&flags.set).chain(&disks);
         let settings: BTreeMap<_, _> = all.filter_map(|it| it.split_once('=')).collect();
         let lines = settings.into_iter().map(|(key, value)| settings_file::line(key, value));
         let config = format!("{HEADING}{}", lines.collect::<String>());
@@ -158,6 +167,11 @@ impl Machine {
         let plan =
             config_file::plan(&directories.config_file(), &config).map_err(Problem::Usage)?;
         Ok(Self { flags, directories, config, plan })
+    }
+
+    /// Refuses disks that the node would not take. A node that `joins` may bring those of a former member.
+    pub(crate) fn check_disks(&self, joins: bool) -> Result<(), Problem> {
+        self.plan.check_new_disks(&self.directories.data, joins).map_err(Problem::Refused)
     }
 
     /// The same machine with the settings of its cluster.
@@ -218,6 +232,14 @@ fn parse_host(text: &str) -> Result<String, &'static str> {
         (Ok(address), _) if !address.is_unspecified() => Ok(address.to_string()),
         (_, Ok(Subtree::Domain(name))) => Ok(name),
         _ => Err("write one address or host name of this machine, without scheme and port"),
+    }
+}
+
+fn parse_disk(text: &str) -> Result<String, String> {
+    let path = std::path::absolute(text).map_err(|error| error.to_string())?;
+    match path.to_str() {
+        Some(path) if !path.contains(',') => Ok(path.to_owned()),
+        _ => Err("write one directory without a comma, and repeat --disk for the next".into()),
     }
 }
 
