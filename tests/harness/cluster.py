@@ -10,6 +10,7 @@ import shutil
 import ssl
 import struct
 import subprocess
+import urllib.request
 from collections.abc import Callable, Iterator, Sequence
 from types import EllipsisType
 from typing import Any
@@ -460,6 +461,12 @@ class Cluster:
         """The texts of the findings of one kind in the cluster's health."""
         ended = self.attempt("--output=json", "cluster", "health", **options)
         return [it["text"] for it in json.loads(ended.stdout or "{}").get("findings", []) if it["kind"] == kind]
+
+    def metrics(self, name: str) -> dict[str, float]:
+        """The samples of a node without TLS, each by its name with its labels."""
+        with urllib.request.urlopen(f"http://{self.host(name)}:{CLIENT_PORT}/metrics", timeout=TIMEOUT_SECONDS) as page:
+            lines = [line.rpartition(" ") for line in page.read().decode().splitlines() if not line.startswith("#")]
+        return {sample: float(value) for sample, _, value in lines}
 
     def expect_equal_replicas(self) -> None:
         """Waits until all replicas can be compared. A difference fails at once."""

@@ -9,7 +9,7 @@ import struct
 import subprocess
 from collections.abc import Iterator
 
-from tests.harness.checks import wait_for
+from tests.harness.checks import eventually, expect_in_time
 from tests.harness.s3 import GIB
 
 DISK_BYTES = 2 * GIB
@@ -74,12 +74,14 @@ class Disk:
         finally:
             os.close(descriptor)
 
-    def remount(self) -> None:
-        def is_unmounted() -> bool:
-            return subprocess.run(["umount", self.directory], capture_output=True).returncode == 0
+    def unmount(self) -> None:
+        """Fails while the disk is in use."""
+        ended = subprocess.run(["umount", self.directory], capture_output=True, text=True)
+        expect_in_time(ended.returncode == 0, ended.stderr)
 
+    def remount(self) -> None:
         # The programs of a killed node's tasks use their directories until they next read or write.
-        wait_for(f"{self.directory} is unmounted", is_unmounted)
+        eventually(self.unmount)
         self.mount()
 
     @contextlib.contextmanager
