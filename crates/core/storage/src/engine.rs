@@ -176,6 +176,12 @@ pub trait Engine: Send + Sync + fmt::Debug {
     fn scrub(&self, _bytes_max: u64) -> u64 {
         0
     }
+    /// Keeps bytes that save work at the next start. They may be lost, torn or old, so they need a checksum, and must say when they hold.
+    fn write_note(&self, _name: &str, _note: &[u8]) {}
+    /// Returns what is left of the last [note](Engine::write_note) with this name.
+    fn read_note(&self, _name: &str) -> Option<Bytes> {
+        None
+    }
     /// Returns the first error that showed a damaged or missing file. The other files may still be readable.
     fn damage(&self) -> Option<EngineError> {
         None

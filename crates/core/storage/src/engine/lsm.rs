@@ -29,6 +29,7 @@ mod large_batch;
 mod memtable;
 mod merge;
 mod merge_filter;
+mod notes;
 mod overlay;
 mod pacing;
 mod relocation;
@@ -328,7 +329,7 @@ impl Shared {
             table_bytes: AtomicU64::new(table_bytes(&tree)),
             tree,
             diagnosis,
-            scrub: Mutex::default(),
+            scrub: Mutex::new(Scrub::resume(directory)),
             next,
             writer: Mutex::new(writer),
             large_batch: Mutex::new(()),
@@ -582,6 +583,14 @@ impl Engine for LsmEngine {
             return bytes;
         }
         bytes + scrub.read_extents(bytes_max - bytes, &self.shared.open_view())
+    }
+
+    fn write_note(&self, name: &str, note: &[u8]) {
+        notes::write(&self.shared.tree.tree_config().path, name, note);
+    }
+
+    fn read_note(&self, name: &str) -> Option<Bytes> {
+        notes::read(&self.shared.tree.tree_config().path, name)
     }
 
     fn damage(&self) -> Option<EngineError> {

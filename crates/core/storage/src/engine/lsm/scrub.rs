@@ -1,15 +1,19 @@
 //! Finds damaged and missing files that no client reads. A follower may read nothing for months, and then be the last replica.
 //!
 //! A survey compares the length and the modification time of each file with those that it saw first. A scrub reads a file and
-//! compares its checksum: when this process first sees it, after its time has changed, and every [`SCRUB_INTERVAL`].
+//! compares its checksum: when it is new, after its time has changed, and every [`SCRUB_INTERVAL`]. It keeps its position through restarts.
+
+mod saved;
 
 use super::damage::Diagnosis;
+use super::notes;
 use super::tables::Tables;
 use super::view::LsmView;
 use bytes::Bytes;
 use lsm_tree::Checksum;
 use lsm_tree::checksum::ChecksummedWriter;
 use lsm_tree::file::CURRENT_VERSION_FILE;
+use saved::Saved;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -19,6 +23,15 @@ use std::time::{Duration, Instant, SystemTime};
 
 /// As for the chunks of files.
 const SCRUB_INTERVAL: Duration = Duration::from_hours(14 * 24);
+
+const NOTE: &str = "scrub";
+
+/// The position is saved after so many bytes: a few seconds of reading. A smaller engine is simply read at each start.
+const SAVE_AFTER_BYTES: u64 = 64 << 20;
+
+/// It is also saved this often, because the time until each check has shrunk. Each start subtracts as much, so that no
+/// frequency of restarts postpones a check.
+const SAVE_INTERVAL: Duration = Duration::from_mins(10);
 
 /// What is known of an engine's files.
 #[derive(Default)]
@@ -30,6 +43,11 @@ pub(super) struct Scrub {
     /// The pass over the extents has come to this key. The next one begins at that time.
     verified: Bytes,
     next_pass: Option<Instant>,
+    /// What an earlier process knew, until the first survey.
+    inherited: Option<Saved>,
+    /// When the position was last saved or loaded.
+    saved_at: Option<Instant>,
+    unsaved_bytes: u64,
 }
 
 #[derive(Clone, Copy)]
@@ -48,16 +66,48 @@ struct Reading {
 }
 
 impl Scrub {
+    /// Goes on where the last process in this directory has stopped.
+    pub(super) fn resume(directory: &Path) -> Self {
+        let Some(saved) = notes::read(directory, NOTE).map(Saved::decode) else {
+            return Self::default();
+        };
+        let now = Instant::now();
+        Self {
+            verified: saved.verified.clone(),
+            next_pass: saved.next_pass.map(|left| now + left.saturating_sub(SAVE_INTERVAL)),
+            inherited: Some(saved),
+            saved_at: Some(now),
+            ..Self::default()
+        }
+    }
+
+    fn save_if_due(&mut self, directory: &Path, is_first_survey: bool) {
+        let is_outdated =
+            self.saved_at.is_some_and(|at| is_first_survey || at.elapsed() >= SAVE_INTERVAL);
+        if is_outdated || self.unsaved_bytes >= SAVE_AFTER_BYTES {
+            notes::write(directory, NOTE, &self.encode());
+            self.saved_at = Some(Instant::now());
+            self.unsaved_bytes = 0;
+        }
+    }
+
     /// Looks at all files of `tables`, which keep them from being deleted.
     pub(super) fn survey(&mut self, directory: &Path, tables: &Tables, diagnosis: &Diagnosis) {
         let (now, before) = (Instant::now(), std::mem::take(&mut self.files));
+        let inherited = self.inherited.take();
         let mut due = Vec::new();
         for (path, checksum) in tables.checksums() {
             let mut known = before.get(&path).copied();
             match look_at(&path, known) {
                 Ok((length, modified)) => {
-                    let known =
-                        known.get_or_insert(Known { checksum, length, modified, due_at: now });
+                    let known = known.get_or_insert_with(|| {
+                        let new = Known { checksum, length, modified, due_at: now };
+                        let left = inherited.as_ref().map(|saved| saved.time_left(&path, &new));
+                        Known {
+                            due_at: now + left.unwrap_or_default().saturating_sub(SAVE_INTERVAL),
+                            ..new
+                        }
+                    });
                     let is_changed = known.modified != modified;
                     let is_being_read = self.reading.as_ref().is_some_and(|it| it.path == path);
                     if (is_changed || known.due_at <= now) && !is_being_read {
@@ -73,6 +123,10 @@ impl Scrub {
         let current = directory.join(CURRENT_VERSION_FILE);
         if let Err(error) = fs::metadata(&current) {
             diagnosis.of_file(error, &current);
+        }
+        if diagnosis.damage().is_none() {
+            // After damage, the next process must find it again.
+            self.save_if_due(directory, inherited.is_some());
         }
     }
 
@@ -103,6 +157,7 @@ impl Scrub {
                 Err(error) => diagnosis.of_file(error, &reading.path),
             }
         }
+        self.unsaved_bytes += bytes;
         bytes
     }
 
@@ -115,6 +170,7 @@ impl Scrub {
                 None => self.next_pass = Some(Instant::now() + SCRUB_INTERVAL),
             }
         }
+        self.unsaved_bytes += bytes;
         bytes.min(bytes_max)
     }
 }
@@ -157,6 +213,39 @@ mod tests {
     fn scrub(engine: &LsmEngine) -> u64 {
         engine.survey_files();
         std::iter::repeat_with(|| engine.scrub(1000)).take_while(|bytes| *bytes > 0).sum()
+    }
+
+    #[test]
+    fn a_restart_reads_only_the_files_that_are_new_or_have_changed() {
+        const VALUE_BYTES: usize = 1 << 20;
+        let directory = tempfile::tempdir().unwrap();
+        let open =
+            || LsmEngine::open(directory.path(), &LsmOptions::default().with_blobs()).unwrap();
+        let scrub_all = |engine: &LsmEngine| {
+            engine.survey_files();
+            let bytes = engine.scrub(u64::MAX);
+            engine.survey_files();
+            bytes
+        };
+        let (engine, mut batch) = (open(), WriteBatch::default());
+        let value = bytes::Bytes::from(vec![7; VALUE_BYTES]);
+        for number in 0..=super::SAVE_AFTER_BYTES / VALUE_BYTES as u64 {
+            batch.put(bytes::Bytes::from(number.to_string()), value.clone());
+        }
+        engine.write(batch).unwrap();
+        engine.flush().unwrap();
+        assert!(scrub_all(&engine) > super::SAVE_AFTER_BYTES);
+        drop(engine);
+        assert_eq!(scrub_all(&open()), 0);
+
+        let blob = fs::read_dir(directory.path().join("blobs")).unwrap().next().unwrap().unwrap();
+        let file = fs::File::options().write(true).open(blob.path()).unwrap();
+        std::os::unix::fs::FileExt::write_all_at(&file, &[8], 50_000).unwrap();
+        for _ in 0..2 {
+            let engine = open();
+            scrub_all(&engine);
+            assert!(engine.damage().is_some());
+        }
     }
 
     #[test]
