@@ -45,8 +45,14 @@ pub const APPLY_THREADS_IDLE_MIN: usize = 2;
 /// A further apply thread ends when it was idle for this long, so that the allocator reuses its memory.
 pub const APPLY_THREAD_IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Steps of garbage collection, and of counting keys, at a time, when no entry of the group waits:
-/// some milliseconds.
+/// How often background work runs after one batch of entries, while more wait. It matches a batch of 16,000 changes; what is left of a
+/// larger one follows the next batches.
+pub const OVERDUE_STEPS_MAX: usize = 64;
+
+/// A stop saves the counts of a group with so many keys. Counting fewer takes a start less than a second.
+pub const SAVED_COUNTS_KEYS_MIN: u64 = 100_000;
+
+/// Steps of garbage collection, and of counting keys, at a time: some milliseconds.
 pub const BACKGROUND_STEPS: usize = 512;
 
 /// The engine is flushed when it holds this many bytes in memory, or fewer: each store has its own

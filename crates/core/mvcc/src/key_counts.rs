@@ -22,6 +22,7 @@ use block::Chunk;
 use bytes::Bytes;
 use std::ops::Range;
 use std::sync::Arc;
+use synod_codec::{Reader, Writer};
 
 /// So many blocks form a chunk at most. A change copies the list of chunks and the counts of one
 /// chunk, so both should be short: 10 million keys have about 150 chunks.
@@ -52,6 +53,33 @@ impl KeyCounts {
     fn one_block(count: Count, block_keys: u64, spare_blocks: usize) -> Self {
         let everything = Chunk::new(&[Block { start: Bytes::new(), count }]);
         Self { chunks: vec![Arc::new(everything)], block_keys, spare_blocks }
+    }
+
+    /// Writes counts that are complete.
+    pub(crate) fn write(&self, out: &mut Writer) {
+        out.varint(self.chunks.iter().map(|chunk| chunk.counts.len() as u64).sum());
+        for Block { start, count } in self.chunks.iter().flat_map(|chunk| chunk.blocks()) {
+            out.bytes(&start)
+                .varint(count.keys.expect("every block is counted"))
+                .varint(count.steps_max);
+        }
+    }
+
+    /// Reads what [`KeyCounts::write`] has written, with the options of these counts. Also returns the blocks that are to be scanned.
+    pub(crate) fn read_like(&self, fields: &mut Reader) -> Option<(Self, Vec<Bytes>)> {
+        let mut blocks = Vec::new();
+        for _ in 0..fields.count("blocks").ok()? {
+            // A copy, or the key would keep all that was read in memory.
+            let start = Bytes::copy_from_slice(&fields.bytes().ok()?);
+            let count =
+                Count { keys: Some(fields.varint().ok()?), steps_max: fields.varint().ok()? };
+            blocks.push(Block { start, count });
+        }
+        let long = blocks.iter().filter(|block| self.needs_scan(block.count));
+        let uncounted = long.map(|block| block.start.clone()).collect();
+        let chunks = blocks.chunks(CHUNK_BLOCKS_MAX / 2).map(|blocks| Arc::new(Chunk::new(blocks)));
+        let counts = Self { chunks: chunks.collect(), ..*self };
+        blocks.first()?.start.is_empty().then_some((counts, uncounted))
     }
 
     /// The number of all keys; `None` until every block is counted.

@@ -6,6 +6,7 @@
 
 use fastbloom::BloomFilter;
 use std::hash::{BuildHasherDefault, DefaultHasher};
+use synod_codec::{Reader, Writer};
 
 /// The number of keys in each layer of the filter. It grows with the key space, and has at most 47 MB.
 const LAYER_KEYS: [usize; 4] = [1 << 16, 1 << 19, 1 << 22, 1 << 25];
@@ -65,8 +66,7 @@ impl KeyFilter {
                 *self = Self { knows: Knows::Nothing, ..Self::to_fill() };
                 return;
             };
-            let layer = BloomFilter::with_num_bits(keys * BITS_PER_KEY).hasher(Hasher::default());
-            self.layers.push(layer.expected_items(keys));
+            self.layers.push(new_layer(keys));
             self.space = keys;
         }
         if let Some(last) = self.layers.last_mut() {
@@ -86,6 +86,68 @@ impl KeyFilter {
     pub(crate) fn is_filling(&self) -> bool {
         self.knows == Knows::Some
     }
+
+    /// Whether a filter that is filled anew with so many keys would be little better. Only that forgets deleted keys.
+    pub(crate) fn is_worth_saving(&self, keys: u64) -> bool {
+        let capacity = |layers: usize| LAYER_KEYS[..layers].iter().sum::<usize>() as u64;
+        match self.knows {
+            Knows::All => {
+                capacity(self.layers.len()) - self.space as u64 <= 2 * keys + LAYER_KEYS[0] as u64
+            }
+            Knows::Some => false,
+            Knows::Nothing => keys > capacity(LAYER_KEYS.len()) / 2,
+        }
+    }
+
+    /// Writes a filter that is not filling.
+    pub(crate) fn write(&self, out: &mut Writer) {
+        assert!(!self.is_filling(), "the next start would take it for complete");
+        write_layer(out, &sample());
+        out.bool(self.knows == Knows::All)
+            .varint(self.space as u64)
+            .varint(self.layers.len() as u64);
+        self.layers.iter().for_each(|layer| write_layer(out, layer));
+    }
+
+    /// `None` also if the writer has hashed keys in another way, as another release of Rust may.
+    pub(crate) fn read(fields: &mut Reader) -> Option<Self> {
+        if !read_layer(fields)?.iter().eq(sample().iter()) {
+            return None;
+        }
+        let knows = if fields.bool().ok()? { Knows::All } else { Knows::Nothing };
+        let space = usize::try_from(fields.varint().ok()?).ok()?;
+        let count = fields.count_up_to("layers", LAYER_KEYS.len()).ok()?;
+        let layers = (0..count).map(|_| read_layer(fields)).collect::<Option<_>>()?;
+        Some(Self { layers, space, knows })
+    }
+}
+
+fn new_layer(keys: usize) -> BloomFilter<Hasher> {
+    BloomFilter::with_num_bits(keys * BITS_PER_KEY).hasher(Hasher::default()).expected_items(keys)
+}
+
+/// A small layer whose bits show how keys are hashed.
+fn sample() -> BloomFilter<Hasher> {
+    const KEYS: usize = 64;
+    let mut layer = new_layer(KEYS);
+    for length in 0..KEYS {
+        layer.insert(&[length as u8; KEYS][..length]);
+    }
+    layer
+}
+
+fn write_layer(out: &mut Writer, layer: &BloomFilter<Hasher>) {
+    out.u32(layer.num_hashes()).varint(layer.iter().count() as u64);
+    for word in layer.iter() {
+        out.u64(word);
+    }
+}
+
+fn read_layer(fields: &mut Reader) -> Option<BloomFilter<Hasher>> {
+    let hashes = fields.u32().ok()?;
+    let count = fields.count("words").ok().filter(|count| *count > 0)?;
+    let words = (0..count).map(|_| fields.u64().ok()).collect::<Option<_>>()?;
+    Some(BloomFilter::from_vec(words).hasher(Hasher::default()).hashes(hashes))
 }
 
 #[cfg(test)]

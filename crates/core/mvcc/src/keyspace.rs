@@ -14,6 +14,7 @@ mod draft;
 mod garbage;
 mod move_keys;
 mod put;
+mod saved_counts;
 mod txn;
 
 pub(crate) use apply::{Outcome, ServiceChanges};
@@ -59,6 +60,9 @@ pub struct KeySpace {
     /// The first keys of the blocks that [`KeySpace::count_keys`] has to read.
     uncounted: Vec<Bytes>,
     key_filter: KeyFilter,
+    saved_counts: Option<Box<saved_counts::SavedCounts>>,
+    /// The events that no step of background work has been taken for: see [`KeySpace::take_overdue_step`].
+    unmatched_events: usize,
     recent_partitions: Arc<RecentChanges>,
     journal: Arc<Journal>,
     batch_garbage: BatchGarbage,
@@ -141,6 +145,8 @@ impl KeySpace {
             counts: Arc::new(counts),
             uncounted,
             key_filter,
+            saved_counts: None,
+            unmatched_events: 0,
             recent_partitions: Arc::new(RecentChanges::after(state.applied)),
             journal: Arc::new(Journal::after(state.applied)),
             batch_garbage,
@@ -183,17 +189,19 @@ impl KeySpace {
     /// If `entry` is not the one after [`KeySpace::applied`].
     pub fn apply(&mut self, entry: &Entry) -> Result<Option<Applied>, Fatal> {
         assert_eq!(entry.index, self.state.applied.next(), "entries are applied in order, once");
-        match entry.kind {
+        let applied = match entry.kind {
             EntryKind::Noop | EntryKind::Membership => {
                 self.apply_nothing(entry)?;
-                Ok(None)
+                None
             }
             EntryKind::Command => {
                 let (command, check) = Command::decode_checked(entry.payload.clone())
                     .map_err(|cause| Fatal::UnknownCommand { index: entry.index, cause })?;
-                self.apply_command(entry, &command, check).map(Some)
+                Some(self.apply_command(entry, &command, check)?)
             }
-        }
+        };
+        self.adopt_saved_counts();
+        Ok(applied)
     }
 
     /// Makes the state the first one of a cluster that continues from it. Returns the last applied entry.

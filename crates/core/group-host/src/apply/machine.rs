@@ -1,11 +1,14 @@
-//! One group's state machine: applies its entries, and collects garbage and counts keys while none waits.
+//! One group's state machine: applies its entries, and collects garbage and counts keys between them.
 
 use super::keeper::{CommandResult, SharedKeeper};
 use super::pool::Next;
 use super::{ApplyTask, ApplyThreads, RemovedHistory};
 use crate::departure::Leftover;
 use crate::engines::is_damaged;
-use crate::limits::{BACKGROUND_STEPS, FULL_ENGINE_DELAY, READER_REFRESH_INTERVAL};
+use crate::limits::{
+    BACKGROUND_STEPS, FULL_ENGINE_DELAY, OVERDUE_STEPS_MAX, READER_REFRESH_INTERVAL,
+    SAVED_COUNTS_KEYS_MIN,
+};
 use crate::shared_status::{CoreStatus, SharedGroup};
 use crate::snapshot_thread::SnapshotTask;
 use crate::trace_point;
@@ -50,10 +53,13 @@ impl StateMachine {
     pub(crate) fn new(
         group: GroupId,
         (engine, generation): (Arc<dyn Engine>, Generation),
-        key_space: KeySpace,
+        mut key_space: KeySpace,
         keeper: Keeper,
         status: CoreStatus,
     ) -> Self {
+        if let Some(saved) = engine.read_note(&counts_note(group)) {
+            key_space.load_counts(saved);
+        }
         Self {
             group,
             generation,
@@ -73,9 +79,10 @@ impl StateMachine {
     }
 
     /// The same for a state that the log cannot continue, and which has to be rebuilt.
-    pub(crate) fn halted(self) -> Self {
+    pub(crate) fn halted(mut self) -> Self {
         self.shared.set_has_state(false);
-        Self { is_halted: true, ..self }
+        self.is_halted = true;
+        self
     }
 
     pub(super) fn group(&self) -> GroupId {
@@ -139,8 +146,10 @@ impl StateMachine {
             }
             if self.has_background_work && (is_idle || !self.history_waiters.is_empty()) {
                 self.has_background_work = self.work_in_background()?;
+                self.key_space.forget_overdue_steps();
             } else if !is_idle {
                 self.key_space.remove_batches(BACKGROUND_STEPS)?;
+                self.take_overdue_steps()?;
             }
         }
         let now = threads.clock.now();
@@ -331,6 +340,19 @@ impl StateMachine {
         Ok(())
     }
 
+    /// A group whose entries never pause would otherwise keep its history until the disk is full.
+    fn take_overdue_steps(&mut self) -> Result<(), Fatal> {
+        for _ in 0..OVERDUE_STEPS_MAX {
+            if !self.key_space.take_overdue_step(BACKGROUND_STEPS) {
+                break;
+            }
+            if !self.work_in_background()? {
+                self.key_space.forget_overdue_steps();
+            }
+        }
+        Ok(())
+    }
+
     /// Collects some garbage, or counts some keys once there is none. Returns whether work is left.
     fn work_in_background(&mut self) -> Result<bool, Fatal> {
         if self.key_space.collect_garbage(BACKGROUND_STEPS)? == GarbageCollection::More {
@@ -370,4 +392,21 @@ impl StateMachine {
     fn refresh(&self) {
         self.shared.replace_reader(self.key_space.reader());
     }
+}
+
+impl Drop for StateMachine {
+    /// Saves the counts of keys for the next start.
+    fn drop(&mut self) {
+        // A panic may have come between an entry and its counts.
+        if self.is_halted || std::thread::panicking() {
+            return;
+        }
+        if let Some(counts) = self.key_space.save_counts(SAVED_COUNTS_KEYS_MIN) {
+            self.engine.write_note(&counts_note(self.group), &counts);
+        }
+    }
+}
+
+fn counts_note(group: GroupId) -> String {
+    format!("counts-{group}")
 }

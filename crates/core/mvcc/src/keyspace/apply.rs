@@ -154,6 +154,7 @@ impl KeySpace {
         let cached = |kv| CurrentValue::of(kv, self.options.value_cache_bytes_max);
         self.value_cache.set_all(index, keys.into_iter().map(|(key, now)| (key, now.map(cached))));
         for events in revisions {
+            self.unmatched_events = self.unmatched_events.saturating_add(events.events.len());
             self.count_changes(&events);
             self.learn_keys(&events);
             self.recent.push(events);

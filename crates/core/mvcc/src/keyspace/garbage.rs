@@ -46,6 +46,19 @@ impl KeySpace {
         Ok(if step.next.is_some() { GarbageCollection::More } else { GarbageCollection::Done })
     }
 
+    /// Whether a host that is never idle must take a step of `events_max` events now. Such steps look at twice as many events as the
+    /// entries make, so garbage collection catches up under any load, and leaves steps for counting keys.
+    pub fn take_overdue_step(&mut self, events_max: usize) -> bool {
+        let left = self.unmatched_events.checked_sub(events_max.div_ceil(2));
+        self.unmatched_events = left.unwrap_or(self.unmatched_events);
+        left.is_some()
+    }
+
+    /// Notes that the host is idle, or has no background work left, so that no step is overdue.
+    pub fn forget_overdue_steps(&mut self) {
+        self.unmatched_events = 0;
+    }
+
     /// The part of [`KeySpace::collect_garbage`] that removes trimmed and dropped batches. The host also calls it while
     /// entries wait: retention must free space under any load. Free if there are none.
     pub fn remove_batches(&mut self, batches_max: usize) -> Result<GarbageCollection, Fatal> {

@@ -11,8 +11,8 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use std::sync::Arc;
 use synod_mvcc::{
-    Command, Delete, KeyCounting, KeyRange, KeySpaceOptions, KeyValue, Put, Range, RangeEnd,
-    RangeReply, Reader, Revision,
+    Command, Delete, GarbageCollection, KeyCounting, KeyRange, KeySpaceOptions, KeyValue, Put,
+    Range, RangeEnd, RangeReply, Reader, Revision,
 };
 
 fn key(number: u32) -> Bytes {
@@ -56,6 +56,8 @@ fn change() -> impl Strategy<Value = Change> {
         4 => (0..KEYS).prop_map(|number| Change::Take(Step::Apply(delete(number, 1)))),
         3 => (1usize..20).prop_map(|budget| Change::Take(Step::CollectGarbage(budget))),
         1 => Just(Change::Take(Step::Flush)),
+        // Counts are saved only once the history has a digest.
+        1 => Just(Change::Take(Step::Apply(Command::Checkpoint { id: 0 }))),
         1 => Just(Change::Take(Step::Crash)),
         1 => (0i64..20).prop_map(Change::Compact),
         8 => (range, 0i64..20).prop_map(|(range, ago)| Change::Read(range, ago)),
@@ -241,4 +243,64 @@ fn after_a_restart_deleted_keys_are_found_by_counting() {
     let (counted, steps) = page(&engine, &store, 0, 0);
     assert_eq!(counted, reply);
     assert!(steps < 1000, "{steps}");
+}
+
+/// A key space whose history has a digest, with so many keys.
+fn store_with_digest(keys: u32) -> Store {
+    let mut store = Store::on(Arc::new(synod_storage::MemoryEngine::new()));
+    store.apply(&Command::Checkpoint { id: 0 });
+    for number in 0..keys {
+        store.apply(&put(number));
+    }
+    store
+}
+
+#[test]
+fn saved_counts_spare_a_start_the_scan_but_only_in_their_own_state() {
+    let saved = Bytes::from(store_with_digest(500).space.save_counts(0).unwrap());
+    let count_after = |store: Store, saved: Bytes, later: &[Command]| {
+        let mut store = store.restart();
+        store.space.load_counts(saved);
+        for command in later {
+            store.apply(command);
+        }
+        store.reader().key_count()
+    };
+    assert_eq!(count_after(store_with_digest(500), saved.clone(), &[put(900)]), Some(501));
+    assert_eq!(
+        count_after(store_with_digest(499), saved.clone(), &[put(499)]),
+        Some(500),
+        "replayed"
+    );
+    assert_eq!(
+        count_after(store_with_digest(499), saved.clone(), &[put(0)]),
+        None,
+        "another history"
+    );
+    assert_eq!(count_after(store_with_digest(501), saved.clone(), &[]), None, "too old");
+    assert_eq!(
+        count_after(store_with_digest(500), saved.slice(..saved.len() - 1), &[]),
+        None,
+        "torn"
+    );
+}
+
+#[test]
+fn overdue_steps_alone_collect_the_history_and_count_the_keys() {
+    const STEP_EVENTS: usize = 16;
+    const KEYS: u32 = 100;
+    let mut store = store_with_digest(KEYS).restart();
+    for number in 0..50 * KEYS {
+        let revision = store.apply(&put(number % KEYS)).revision;
+        if number.is_multiple_of(KEYS) {
+            store.apply(&Command::Compact { revision });
+        }
+        while store.space.take_overdue_step(STEP_EVENTS) {
+            if store.space.collect_garbage(STEP_EVENTS).unwrap() == GarbageCollection::Done {
+                store.space.count_keys(STEP_EVENTS).unwrap();
+            }
+        }
+    }
+    assert_eq!(store.space.collect_garbage(1).unwrap(), GarbageCollection::Done);
+    assert_eq!(store.reader().key_count(), Some(KEYS.into()));
 }

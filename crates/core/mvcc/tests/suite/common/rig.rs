@@ -190,8 +190,13 @@ impl Rig {
 
     /// Loses what was not flushed, and replays the log from there.
     fn crash(&mut self) -> Verdict {
+        // Every other time it is a stop, which saves the counts, and flushes nothing either.
+        let saved_counts = self.space.save_counts(0).filter(|_| self.log.len().is_multiple_of(2));
         self.engine.crash();
         self.space = open(&self.engine, self.generation, self.options);
+        if let Some(counts) = saved_counts {
+            self.space.load_counts(counts.into());
+        }
         let applied = self.space.applied().0 as usize;
         for (entry, answer) in &self.log[applied..] {
             same("a replayed command", &self.space.apply(entry).unwrap(), answer)?;
