@@ -118,6 +118,10 @@ pub struct Hub<O> {
     last_id: u64,
     traffic: Traffic,
     leader: Leader,
+    /// No session is over before this, so none need be looked at.
+    earliest_end: Instant,
+    /// Whether no session was due at the last look, and no client was heard since.
+    needs_no_renewal: bool,
 }
 
 #[derive(Debug)]
@@ -162,6 +166,8 @@ impl<O> Default for Hub<O> {
             last_id: 0,
             traffic: Traffic::default(),
             leader: Leader::default(),
+            earliest_end: Instant::NEVER,
+            needs_no_renewal: true,
         }
     }
 }
@@ -198,6 +204,7 @@ impl<O: Outlet> Hub<O> {
     pub(crate) fn begin_session(&mut self, connection: ConnectionId, session: SessionOfConnection) {
         if let Some(it) = self.connections.get_mut(&connection) {
             it.session = Some(session);
+            self.earliest_end = self.earliest_end.min(session.pulse.end());
         }
     }
 
@@ -216,10 +223,12 @@ impl<O: Outlet> Hub<O> {
         connection.outstanding += frames;
         if let Some(session) = &mut connection.session {
             session.pulse.heard(now);
+            self.needs_no_renewal = false;
         }
     }
 
     fn pulse(&mut self, connection: ConnectionId) -> Option<&mut Pulse> {
+        self.needs_no_renewal = false;
         Some(&mut self.connections.get_mut(&connection)?.session.as_mut()?.pulse)
     }
 
@@ -234,16 +243,30 @@ impl<O: Outlet> Hub<O> {
 
     /// The sessions to renew now.
     #[must_use]
-    pub fn sessions_to_renew(&self) -> Vec<LeaseId> {
+    pub fn sessions_to_renew(&mut self) -> Vec<LeaseId> {
+        if self.needs_no_renewal {
+            return Vec::new();
+        }
         let sessions = self.connections.values().filter_map(|it| it.session.as_ref());
-        sessions.filter(|session| session.pulse.is_due()).map(|session| session.id).collect()
+        let due: Vec<_> =
+            sessions.filter(|session| session.pulse.is_due()).map(|session| session.id).collect();
+        self.needs_no_renewal = due.is_empty();
+        due
     }
 
     /// Closes connections whose clients or sessions may have gone.
-    pub fn close_overdue(&self, now: Instant) {
-        let is_over =
-            |it: &&Connection<O>| it.session.as_ref().is_some_and(|it| it.pulse.is_over(now));
-        self.connections.values().filter(is_over).for_each(|it| it.outlet.close());
+    pub fn close_overdue(&mut self, now: Instant) {
+        if now <= self.earliest_end {
+            return;
+        }
+        self.earliest_end = Instant::NEVER;
+        for connection in self.connections.values() {
+            let Some(session) = &connection.session else { continue };
+            self.earliest_end = self.earliest_end.min(session.pulse.end());
+            if session.pulse.is_over(now) {
+                connection.outlet.close();
+            }
+        }
     }
 
     /// Notes whether the node knows a leader, and returns whether it serves clients.
@@ -255,6 +278,9 @@ impl<O: Outlet> Hub<O> {
     /// Closes the connections of a node without a leader, while their clients have time to take their sessions to another
     /// node: after a third of the session timeout at the latest.
     pub fn close_leaderless(&self, now: Instant, options: &Options) {
+        if !self.leader.is_missing(now, std::time::Duration::ZERO) {
+            return;
+        }
         for it in self.connections.values() {
             let third = it.session.map(|session| session.pulse.timeout() / 3);
             let time_limit = options.leaderless_max.min(third.unwrap_or(options.leaderless_max));

@@ -96,8 +96,13 @@ impl Pulse {
 
     /// Whether the client has gone, or is about to lose its session without knowing.
     pub(crate) fn is_over(&self, now: Instant) -> bool {
+        now > self.end()
+    }
+
+    /// The last moment at which it is not [over](Self::is_over). It never becomes earlier.
+    pub(crate) fn end(&self) -> Instant {
         let Lifetime { timeout, lease } = self.lifetime;
-        now > self.deadline() || now.since(self.renewed) > (timeout + lease) / 2
+        self.deadline().min(self.renewed.after((timeout + lease) / 2))
     }
 }
 

@@ -22,7 +22,7 @@ pub(crate) async fn close_overdue(node: Arc<Node>) -> Result<(), Failure> {
     loop {
         node.is_serving();
         {
-            let (hub, now) = (node.hub(), node.now());
+            let (mut hub, now) = (node.hub(), node.now());
             hub.close_overdue(now);
             hub.close_leaderless(now, &node.options);
             let newest = node.access.accounts_version();
