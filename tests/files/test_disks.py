@@ -9,7 +9,7 @@ from collections.abc import Callable
 import pytest
 
 from tests.files.servers import Uploads, await_state, give_disks, listed, with_own_mounts
-from tests.harness.checks import eventually, expect
+from tests.harness.checks import eventually, expect, wait_for
 from tests.harness.cluster import BUCKET, EXISTING, Cluster
 from tests.harness.run import Run
 from tests.harness.s3 import KIB, MIB, Content
@@ -101,7 +101,8 @@ def fail_and_return(run: Run, cluster: Cluster, uploads: Uploads, disk: Disk) ->
     fetched, lost = fetched_chunks(cluster), listed(cluster, "n1")[str(disk.directory)]["chunks"]
     disk.fail()
     await_state(cluster, "n1", disk, "failed")
-    finding, = eventually(lambda: cluster.findings("files-disk-failed") or expect(False, "health says nothing"))
+    wait_for("health reports the disk", lambda: cluster.findings("files-disk-failed"))
+    finding, = cluster.findings("files-disk-failed")
     expect("n1" in finding and str(disk.directory) in finding, finding)
     eventually(disk.unmount)
     await_repair(cluster, "n1")
@@ -160,6 +161,7 @@ def test_only_copy(run: Run) -> None:
         eventually(lambda: cluster.gateway("n1").store(f"{BUCKET}/more", Content("more", OBJECT_BYTES)))
         expect(not list(first.directory.iterdir()), "the empty mount point was written")
         expect_refusal(cluster, "may have last copies", "remove", "n1", first.directory)
+        expect_refusal(cluster, "may have last copies", "add", "n1", first.directory, "--shared")
         expect(not cluster.report("lost")["lost"], "objects on a disk that may return count as lost")
 
         cluster.stop("n1")
@@ -197,7 +199,7 @@ def test_mounted_chunks(run: Run) -> None:
 
 @on_loop_devices
 def test_refusals(run: Run) -> None:
-    """Directories of others, the same one twice, and a removal that does not fit are refused, and nothing is written."""
+    """Directories of others, the same one twice, and a removal that does not fit are refused. Nothing is written."""
     with run.nodes(size=1) as other, run.nodes() as cluster:
         foreign, = give_disks(other, 1)["n1"]
         other.start("n1")
@@ -230,7 +232,7 @@ def test_refusals(run: Run) -> None:
             (plain / "absent", "does not exist"),
             ("relative", "must be absolute"),
         ]:
-            expect_refusal(cluster, reason, "add", "n1", path)
+            expect_refusal(cluster, reason, "add", "n1", str(path))
         expect_refusal(cluster, "no member", "add", "n9", plain)
         expect(contents_of(foreign.directory) == before and not list(plain.iterdir()), "a refused one was written")
 

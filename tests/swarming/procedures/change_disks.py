@@ -1,4 +1,4 @@
-"""A member gets two disks for files. One fails or hangs, and returns. Then both are removed, as docs/guides/disks.md says."""
+"""A member gets two disks for files. One fails or hangs, and returns. Then both are removed."""
 
 import json
 import random

@@ -23,7 +23,8 @@ which can cut a commit over several key spaces or files in half.
 With --confirm, the member becomes the only one of a new cluster, and keeps all its entries. Start
 its node, and add new members with `synod member add`. In the data directories of the other old
 members, delete everything but chunks/, and add them as new members: they cannot return to their
-cluster, but chunks/ has parts of files that this member may lack.
+cluster, but chunks/ has parts of files that this member may lack. First copy the paths of their
+further disks from disks/list into --files-disks.
 
 A member may have no replica of some key spaces. The command names them and the members that have
 them, and continues only if --drop-keyspaces names them all. Save them first, and empty no directory
@@ -125,7 +126,8 @@ fn recover(flags: &RecoverFlags, services: &[&'static Service]) -> Result<String
         let cluster = continue_alone(&config, &AcceptedLoss { key_spaces, services })?;
         return Ok(format!(
             "{} is the only member of the new cluster {cluster}: start its node, then add members with \
-             `synod member add`. Keep chunks/ in the data directories of other survivors\n",
+             `synod member add`. Keep chunks/ in the data directories of other survivors, and \
+             name their further disks in --files-disks\n",
             config.name
         ));
     }

@@ -32,8 +32,8 @@ const PAGE_ROWS: usize = 64;
 /// The format version of a page. Later releases may append fields.
 const VERSION: u8 = 1;
 
-/// How many slots move at a time: few enough that most of what the members' disks do is for clients.
-pub const SLOTS_MOVING_MAX: usize = SLOTS / 64;
+/// How many slots move at a time. Each round costs the members concerned a walk of all their chunks; their own limits pace the copying.
+pub const SLOTS_MOVING_MAX: usize = SLOTS / 8;
 
 /// Which members have a slot.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

@@ -110,7 +110,8 @@ fn announce(name: &str, added: &MemberAddResponse, has_builtin_ca: bool) -> Repo
         );
     } else {
         eprintln!(
-            "start the node with an empty data directory (keep chunks/ of a former member), its own \
+            "start the node with an empty data directory (keep chunks/ of a former member, and name its \
+         further disks in --files-disks), its own \
          --listen-client-urls and --listen-peer-urls, and:\n  --name {name} --initial-advertise-peer-urls {} \
          --initial-cluster-state existing --initial-cluster {initial_cluster}",
             member.peer_ur_ls.join(","),

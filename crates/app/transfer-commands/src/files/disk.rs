@@ -42,6 +42,12 @@ const COLUMNS: [&str; 7] = ["member", "path", "state", "chunks", "stored", "free
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
+/// A failed disk that is added again is tried at once. It counts as failed until that has succeeded.
+const RETURN_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A removal that has an obstacle for this long ends the command. Repair may have cleared it by then.
+const OBSTACLE_TIMEOUT: Duration = Duration::from_secs(60);
+
 /// How often a removal says how much is left.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -66,6 +72,9 @@ pub enum Disks {
         /// or another disk
         #[arg(long)]
         shared: bool,
+        /// Replace a failed disk although that may have the last copies of chunks
+        #[arg(long)]
+        force: bool,
     },
     /// Move the chunks of a disk to the member's other disks, and forget it
     #[command(after_help = REMOVE_HELP)]
@@ -74,7 +83,7 @@ pub enum Disks {
         member: String,
         /// Path as `synod disk list` shows it
         path: String,
-        /// Forget a failed disk although it may have the last copies of chunks
+        /// Forget a disk that has failed, or cannot be emptied, although it may have last copies
         #[arg(long)]
         force: bool,
         /// End once the removal has begun
@@ -92,13 +101,19 @@ impl Disks {
     async fn dispatch(self, remote: Remote<'_>, format: Format) -> Result<Report, Problem> {
         match self {
             Self::List => Ok(report(&list(remote).await?, format)),
-            Self::Add { member, path, adopt, shared } => {
-                let request = pb::AddDiskRequest { member, path: path.clone(), adopt, shared };
+            Self::Add { member, path, adopt, shared, force } => {
+                let request =
+                    pb::AddDiskRequest { member, path: path.clone(), adopt, shared, force };
                 let add =
                     |mut client: Client, request| async move { client.add_disk(request).await };
                 let member =
                     remote.call(Kind::Once, request, add).await?.member.unwrap_or_default();
-                let is_opening = |disk: &Disk| is_at(disk, &path) && disk.state() == State::Opening;
+                let added = Instant::now();
+                let is_opening = |disk: &Disk| {
+                    let may_return =
+                        disk.state() == State::Failed && added.elapsed() < RETURN_TIMEOUT;
+                    is_at(disk, &path) && (disk.state() == State::Opening || may_return)
+                };
                 let member = wait_while(remote, member, is_opening).await?;
                 let negative =
                     member.disks.iter().any(|disk| is_at(disk, &path) && is_faulty(disk));
@@ -128,9 +143,16 @@ async fn until_removed(
     member: MemberDisks,
     path: &str,
 ) -> Result<MemberDisks, Problem> {
+    let mut unobstructed = Instant::now();
     let is_moving = |disk: &Disk| {
-        is_at(disk, path)
-            && matches!(disk.state(), State::Removing | State::Stalled | State::Opening)
+        if !is_at(disk, path) {
+            return false;
+        }
+        if disk.cause.is_empty() {
+            unobstructed = Instant::now();
+        }
+        matches!(disk.state(), State::Removing | State::Stalled | State::Opening)
+            && unobstructed.elapsed() < OBSTACLE_TIMEOUT
     };
     let member = wait_while(remote, member, is_moving).await?;
     match member.disks.iter().find(|disk| is_at(disk, path)) {
@@ -146,7 +168,7 @@ async fn until_removed(
 async fn wait_while(
     remote: Remote<'_>,
     mut member: MemberDisks,
-    is_busy: impl Fn(&Disk) -> bool,
+    mut is_busy: impl FnMut(&Disk) -> bool,
 ) -> Result<MemberDisks, Problem> {
     let mut reported = Instant::now();
     loop {

@@ -100,7 +100,7 @@ impl<'a> HandOverWait<'a> {
             warn!(
                 member,
                 "a member that cannot be reached was removed with its chunks of files: keep its \
-                 directory chunks/ until `synod files status` shows that nothing is missing"
+                 directory chunks/ and its disks until `synod files status` shows that nothing is missing"
             );
         }
     }

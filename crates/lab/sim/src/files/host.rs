@@ -243,7 +243,7 @@ impl Store for SimHost {
         Ok(names.into_iter().collect())
     }
 
-    fn has_absent_disk(&self) -> bool {
+    async fn may_hide_last_copies(&self) -> bool {
         false
     }
 

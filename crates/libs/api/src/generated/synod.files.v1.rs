@@ -239,6 +239,9 @@ pub struct AddDiskRequest {
     /// Take it although it has no file system of its own.
     #[prost(bool, tag = "4")]
     pub shared: bool,
+    /// Replace a failed disk although that may have last copies.
+    #[prost(bool, tag = "5")]
+    pub force: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct AddDiskResponse {
@@ -256,7 +259,7 @@ pub struct RemoveDiskRequest {
     pub member: ::prost::alloc::string::String,
     #[prost(string, tag = "2")]
     pub path: ::prost::alloc::string::String,
-    /// Forget a failed disk although chunks are still missing.
+    /// Forget a disk that has failed, or cannot be emptied, although it may have last copies.
     #[prost(bool, tag = "3")]
     pub force: bool,
 }

@@ -81,6 +81,12 @@ impl ChunkReader {
         Ok(!shrunk.is_empty())
     }
 
+    /// Returns a checksum of the numbers and lengths of all segments, which it measures. `None` if some have
+    /// [lost bytes](Self::has_lost_bytes).
+    pub fn fingerprint(&self) -> Result<Option<u32>, ReadError> {
+        Ok((!self.has_lost_bytes()?).then(|| self.segments.checksum_of_lengths()))
+    }
+
     /// Returns the first `limit` chunks within the bounds, in the order of their names.
     pub fn list(
         &self,

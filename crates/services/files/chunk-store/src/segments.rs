@@ -103,6 +103,12 @@ impl Segments {
         self.lengths().retain(|number, _| numbers.binary_search(number).is_ok());
     }
 
+    pub(crate) fn checksum_of_lengths(&self) -> u32 {
+        let lengths = self.lengths();
+        let numbers = lengths.iter().flat_map(|(number, length)| [number, length]);
+        numbers.fold(0, |sum, number| synod_codec::extend_checksum(sum, &number.to_le_bytes()))
+    }
+
     fn measure(&self, number: u64) -> io::Result<u64> {
         match self.with_descriptor(|| self.disk.open(&path_of(number))) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(0),

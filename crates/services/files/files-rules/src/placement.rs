@@ -65,6 +65,15 @@ impl Placement {
         self.rows.get(usize::from(slot)).map_or(&[], |row| &row.holders)
     }
 
+    /// Whether a member has the same rows here as in `other`, among the same members.
+    #[must_use]
+    pub fn is_the_same_for(&self, member: StoreId, other: &Self) -> bool {
+        let is_the_same = |(one, other): (&Row, &Row)| {
+            one == other || !(one.holders.contains(&member) || other.holders.contains(&member))
+        };
+        self.members == other.members && self.rows.iter().zip(&other.rows).all(is_the_same)
+    }
+
     /// What a verdict on the members needs to know, with their notes as of `meta`, a state of group 0.
     ///
     /// # Errors

@@ -26,8 +26,10 @@ use crate::service::Failure;
 use crate::shared::{Shared, blocking, lock};
 use crate::store::{ChunkDisk, DiskId, Medium, Presence, Store};
 use crate::{Error, FilesOptions};
+use bytes::Bytes;
 use list::{DiskList, Role};
 use std::collections::BTreeMap;
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -36,11 +38,14 @@ use synod_access::FindingKind;
 use synod_chunk_store::INDEX_CACHE_BYTES;
 use synod_memory::Budget;
 use synod_storage::{RealDisk, SimDisk};
-use tokio::sync::{Notify, oneshot, watch};
+use tokio::sync::{oneshot, watch};
 
 /// The directory in the data directory that has the list, and an index for each disk.
 const DIRECTORY: &str = "disks";
 const LIST: &str = "list";
+
+/// See `repair/resume.rs`.
+const CHECKPOINT: &str = "checkpoint";
 
 /// The cluster version that brings disks. An older release would not see their chunks.
 const CLUSTER_VERSION: u32 = 5;
@@ -53,6 +58,8 @@ const DISK_REFUSED: FindingKind = FindingKind::new("files-disk-refused");
 pub(crate) struct Disks {
     /// The absolute path of `chunks`.
     built_in: PathBuf,
+    /// Whether the chunks are in memory, so that no file belongs to them.
+    is_simulated: bool,
     memory: Budget,
     list: watch::Sender<DiskList>,
     /// Held while the list is changed and written.
@@ -66,7 +73,9 @@ pub(crate) struct Disks {
     /// Why the disks that are being removed are not empty yet.
     obstacle: Mutex<Option<String>>,
     /// Ends the rest of the disks that have failed.
-    retry: Notify,
+    retry: watch::Sender<()>,
+    /// The disks that have left the list, and are not released yet.
+    retiring: Mutex<BTreeMap<DiskId, PathBuf>>,
 }
 
 impl Disks {
@@ -81,13 +90,15 @@ impl Disks {
         let disks = Self {
             list: watch::Sender::new(DiskList::only(&built_in)),
             built_in,
+            is_simulated: simulated.is_some(),
             memory,
             saving: Mutex::default(),
             changing: tokio::sync::Mutex::default(),
             refused: Mutex::default(),
             is_data_directory_barred: AtomicBool::new(false),
             obstacle: Mutex::default(),
-            retry: Notify::new(),
+            retry: watch::Sender::new(()),
+            retiring: Mutex::default(),
         };
         let medium = match simulated {
             Some(disk) => Some(Medium::Simulated(disk)),
@@ -140,6 +151,19 @@ impl Disks {
             }
         }
         Ok(())
+    }
+
+    pub(crate) fn read_checkpoint(&self) -> Option<Bytes> {
+        let file = (!self.is_simulated).then(|| self.directory().join(CHECKPOINT))?;
+        fs::read(file).ok().map(Bytes::from)
+    }
+
+    /// It only saves work, so it is not synced, and a failure does not matter.
+    pub(crate) fn write_checkpoint(&self, checkpoint: &[u8]) {
+        if !self.is_simulated && RealDisk::open(self.directory()).is_ok() {
+            let _ = directory::private_file(&self.directory().join(CHECKPOINT))
+                .and_then(|mut file| file.write_all(checkpoint));
+        }
     }
 
     /// Whether `chunks` is in use, and neither is nor was a mount point.

@@ -5,6 +5,7 @@ use crate::limits::{
     LEAVING_TIMEOUT, RETRY_DELAY, SLOW_TIMEOUT, STORE_TIMEOUT, WAIT_TIMEOUT, WRITER_AGE_MAX,
     WRITER_IDLE_MAX,
 };
+use crate::repair::are_others_complete;
 use crate::shared::{Shared, blocking};
 use crate::store::Decisions;
 use crate::stores::{self, Request, Response};
@@ -144,8 +145,8 @@ impl Store for LocalNode {
         self.shared.store.cut_off(names).await
     }
 
-    fn has_absent_disk(&self) -> bool {
-        self.shared.store.has_absent_disk()
+    async fn may_hide_last_copies(&self) -> bool {
+        self.shared.store.has_absent_disk() && !are_others_complete(&self.shared).await
     }
 
     async fn ask_to_confirm(&self, holder: StoreId, held: Vec<Held>) -> Option<Vec<bool>> {

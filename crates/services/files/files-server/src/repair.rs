@@ -1,7 +1,7 @@
 //! Keeps this node's store in line with the pieces: fetches what it lacks, replaces what is damaged, hands over what belongs
 //! elsewhere, and frees garbage.
 //!
-//! The store walks all chunks at its start, after a change of rows or members, and from time to time. In between it looks only
+//! The store walks all chunks after a crash, after a change of its rows, its disks or the members, and from time to time. In between it looks only
 //! at the pieces in its [`Backlog`]: those that changed, and those that were not in order.
 
 mod backlog;
@@ -9,11 +9,13 @@ mod completeness;
 mod examine;
 mod follow;
 mod note;
+mod resume;
 mod scrub;
 
 pub(crate) use backlog::Backlog;
-pub(crate) use completeness::{store_facts, survey_segments, watch_segments};
+pub(crate) use completeness::{are_others_complete, store_facts, survey_segments, watch_segments};
 pub(crate) use note::keep_note;
+pub(crate) use resume::{Checkpoint, checkpoint};
 pub(crate) use scrub::scrub;
 
 use crate::Error;
@@ -21,7 +23,7 @@ use crate::limits::{TICK, WALK_INTERVAL};
 use crate::local_node::LocalNode;
 use crate::shared::Shared;
 use crate::status::Problems;
-use backlog::Wanted;
+use backlog::{LastWalk, Wanted};
 use follow::follow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -39,16 +41,16 @@ struct Walk {
     found: BTreeMap<PieceId, Problems>,
 }
 
-#[derive(Default)]
 struct Repair {
     walk: Option<Walk>,
-    /// What the last complete walk went by, and when it ended.
-    walked: Option<(Arc<Placement>, Instant)>,
+    /// That of the last stop, until it was tried.
+    checkpoint: Option<Checkpoint>,
 }
 
 /// Runs until it is dropped.
-pub(crate) async fn repair(shared: Arc<Shared>) {
-    let (mut repair, mut last_error) = (Repair::default(), None);
+pub(crate) async fn repair(shared: Arc<Shared>, checkpoint: Option<Checkpoint>) {
+    let mut repair = Repair { walk: None, checkpoint };
+    let mut last_error = None;
     loop {
         LocalNode::new(&shared).release_idle_writer();
         match repair.step(&shared).await {
@@ -72,22 +74,19 @@ impl Repair {
         if shared.store.is_opening() {
             return Ok(is_behind);
         }
+        if let Some(checkpoint) = &self.checkpoint {
+            resume::resume(shared, checkpoint).await?;
+            self.checkpoint = None;
+        }
         let has_examined = examine_due(shared).await?;
         Ok(self.walk_on(shared).await? || has_examined || is_behind)
     }
 
     async fn walk_on(&mut self, shared: &Arc<Shared>) -> Result<bool, Error> {
         let placement = shared.cluster.placement()?;
-        let is_current = |(walked, ended): &(Arc<Placement>, Instant)| {
-            let is_same =
-                (walked.version(), walked.members()) == (placement.version(), placement.members());
-            is_same && ended.elapsed() < WALK_INTERVAL
-        };
         if self.walk.is_none() {
-            let Some(wanted) = shared
-                .backlog
-                .begin_walk(!self.walked.as_ref().is_some_and(is_current), Instant::now())
-            else {
+            let is_due = !holds_for(shared, &placement);
+            let Some(wanted) = shared.backlog.begin_walk(is_due, Instant::now()) else {
                 return Ok(false);
             };
             self.walk = Some(Walk { rest: Span::ALL, placement, wanted, found: BTreeMap::new() });
@@ -104,11 +103,32 @@ impl Repair {
             Some(rest) => walk.rest = rest,
             None => {
                 shared.backlog.end_walk(walk.wanted, walk.placement.version());
-                self.walked = self.walk.take().map(|walk| (walk.placement, Instant::now()));
+                let placement = Arc::clone(&walk.placement);
+                shared
+                    .backlog
+                    .set_last_walk(LastWalk { placement, next_at: Instant::now() + WALK_INTERVAL });
+                self.walk = None;
             }
         }
         Ok(true)
     }
+}
+
+/// Whether the last walk holds for a placement. If that has changed only the rows of others, the walk counts for it from now on.
+fn holds_for(shared: &Shared, placement: &Arc<Placement>) -> bool {
+    let Some(last) = shared.backlog.last_walk().filter(|last| Instant::now() < last.next_at) else {
+        return false;
+    };
+    if (last.placement.version(), last.placement.members())
+        == (placement.version(), placement.members())
+    {
+        return true;
+    }
+    let holds = placement.is_the_same_for(shared.cluster.own, &last.placement);
+    if holds {
+        shared.backlog.carry_over(LastWalk { placement: Arc::clone(placement), ..last });
+    }
+    holds
 }
 
 /// Examines the pieces whose time has come. Returns whether there were any.

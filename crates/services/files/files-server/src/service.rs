@@ -123,9 +123,13 @@ impl FilesService {
             let options = options.clone();
             let store = Arc::clone(&store);
             let memory = environment.memory.budget;
-            move || Disks::start(&options, memory, simulated, &store)
+            move || {
+                let disks = Disks::start(&options, memory, simulated, &store)?;
+                let checkpoint = disks.read_checkpoint().and_then(repair::Checkpoint::decode);
+                Ok::<_, String>((disks, checkpoint))
+            }
         };
-        let disks = tokio::task::spawn_blocking(start_disks)
+        let (disks, checkpoint) = tokio::task::spawn_blocking(start_disks)
             .await
             .map_err(|error| format!("cannot open the store of chunks: {error}"))??;
         let shared = Arc::new(Shared {
@@ -145,14 +149,14 @@ impl FilesService {
             is_stopping: watch::Sender::new(false),
         });
         let mut service = Self { files: Files { shared }, tasks: JoinSet::new(), failure };
-        service.spawn_tasks();
+        service.spawn_tasks(checkpoint);
         Ok(service)
     }
 
-    fn spawn_tasks(&mut self) {
+    fn spawn_tasks(&mut self, checkpoint: Option<repair::Checkpoint>) {
         let shared = Arc::clone(&self.files.shared);
         self.spawn("serves chunks", serve(Arc::clone(&shared)));
-        self.spawn("repairs chunks", repair::repair(Arc::clone(&shared)));
+        self.spawn("repairs chunks", repair::repair(Arc::clone(&shared), checkpoint));
         self.spawn("keeps the disks", disks::keep(Arc::clone(&shared), self.failure.clone()));
         self.spawn("watches segments", repair::watch_segments(Arc::clone(&shared)));
         self.spawn("keeps the store's note", repair::keep_note(Arc::clone(&shared)));
@@ -181,7 +185,14 @@ impl FilesService {
     pub async fn stop(mut self) {
         self.files.shared.is_stopping.send_replace(true);
         self.tasks.shutdown().await;
-        self.files.shared.store.close().await;
+        let shared = Arc::clone(&self.files.shared);
+        shared.store.close_writers().await;
+        let checkpoint = repair::checkpoint(&shared).await;
+        shared.store.release_disks();
+        if let Some(checkpoint) = checkpoint {
+            let _ = tokio::task::spawn_blocking(move || shared.disks.write_checkpoint(&checkpoint))
+                .await;
+        }
     }
 }
 

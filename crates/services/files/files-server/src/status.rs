@@ -98,6 +98,12 @@ impl Files {
         own_status(&self.shared)
     }
 
+    /// How often this node's store has begun to compare all its chunks with the pieces since it started.
+    #[must_use]
+    pub fn walks(&self) -> u64 {
+        self.shared.backlog.summary().walks
+    }
+
     /// The number of versions and uploads that lifecycle rules have expired through this node since it started.
     #[must_use]
     pub fn expired(&self) -> u64 {

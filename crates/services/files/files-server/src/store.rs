@@ -15,7 +15,7 @@ mod queue;
 mod tests;
 mod writer;
 
-pub(crate) use copies::{Copies, Decisions};
+pub(crate) use copies::{Copies, Decisions, Keeper};
 pub(crate) use disk::ChunkDisk;
 pub use disk::Room;
 pub(crate) use guard::{Guard, GuardedDisk, Health};
@@ -150,6 +150,11 @@ impl Store {
         disks
     }
 
+    /// All disks by their ids, if all are in service.
+    pub(crate) fn all_disks(&self) -> Option<Vec<(DiskId, Arc<ChunkDisk>)>> {
+        lock(&self.slots).iter().map(|(id, slot)| Some((*id, Arc::clone(slot.disk()?)))).collect()
+    }
+
     /// Whether the store does not know yet which of its disks work.
     pub(crate) fn is_opening(&self) -> bool {
         self.awaits_disks.load(Ordering::SeqCst) || self.is_opening_a_disk()
@@ -176,9 +181,12 @@ impl Store {
     }
 
     /// Ends the threads after the jobs before, and flushes the indexes.
-    pub(crate) async fn close(&self) {
+    pub(crate) async fn close_writers(&self) {
         join_all(self.disks().iter().map(|disk| disk.close())).await;
-        // The locks of the disks end with them, although clients may keep the store.
+    }
+
+    /// Ends the locks of the disks, although clients may keep the store.
+    pub(crate) fn release_disks(&self) {
         for slot in lock(&self.slots).values_mut() {
             if slot.disk().is_some_and(|disk| disk.is_guarded()) {
                 slot.presence = Presence::Failed("the node has stopped".into());
@@ -201,7 +209,7 @@ impl Store {
             return Condition::Leaving;
         }
         let mut condition = Condition::Unreachable;
-        for disk in self.writable_disks() {
+        for disk in self.writable_disks().into_iter().filter(|disk| disk.guard().works()) {
             match disk.room() {
                 Ok(room) if room.is_full() => condition = Condition::Full,
                 Ok(_) => return Condition::Accepts,
@@ -261,7 +269,9 @@ impl Store {
         let name = chunk.name;
         let disk = self.write(chunk, replaces).await?;
         if replaces {
-            self.keep_only(vec![(name, disk)]).await.map_err(|_| Condition::Unreachable)?;
+            self.keep_only(vec![Keeper::only(name, disk)])
+                .await
+                .map_err(|_| Condition::Unreachable)?;
         }
         Ok(())
     }
@@ -276,13 +286,7 @@ impl Store {
         let mut refusal = Condition::Unreachable;
         while let Some(position) = choose(&untried, chunk.name) {
             let disk = untried.swap_remove(position);
-            let has_alternative = untried.iter().any(|other| is_promising(other));
-            let result = tokio::select! {
-                biased;
-                result = disk.put(chunk.clone(), replaces) => result,
-                _ = disk.guard().until(|health| *health == Health::Stalled), if has_alternative => continue,
-            };
-            match result {
+            match disk.put(chunk.clone(), replaces).await {
                 Ok(()) => return Ok(disk),
                 Err(Condition::Leaving) => return Err(Condition::Leaving),
                 Err(Condition::Full) => refusal = Condition::Full,
@@ -302,7 +306,7 @@ impl Store {
 
     /// Like [`Store::settle`], but it passes over the disks that do not work.
     pub(crate) async fn settle_working_disks(&self) {
-        join_all(self.disks().iter().map(|disk| disk.settle())).await;
+        join_all(self.disks().iter().map(|disk| disk.settle_unless_stalled())).await;
     }
 
     fn writable_disks(&self) -> Vec<Arc<ChunkDisk>> {

@@ -158,10 +158,11 @@ impl pb::files_server::Files for Files {
         &self,
         request: Request<pb::AddDiskRequest>,
     ) -> Result<Response<pb::AddDiskResponse>, Status> {
-        let (call, pb::AddDiskRequest { member, path, adopt, shared }) =
+        let (call, pb::AddDiskRequest { member, path, adopt, shared, force }) =
             self.base.admit(request)?;
         call.require_root().await?;
-        let change = DiskChange::Add(NewDisk { path, adopts: adopt, shares: shared });
+        let change =
+            DiskChange::Add(NewDisk { path, adopts: adopt, shares: shared, forces: force });
         let changed = self.files()?.change_disk(&call.access, &member, change).await;
         let member = Some(disks::member(changed.map_err(disks::failure)?));
         Ok(Response::new(pb::AddDiskResponse { header: header(&call), member }))

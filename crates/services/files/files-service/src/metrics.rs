@@ -12,6 +12,8 @@ pub(super) fn write_all(text: &mut MetricsText, files: &Files) {
     text.single("synod_files_transaction_intents", "gauge", help, files.intents());
     let help = "Versions and uploads that lifecycle rules have expired while this member led.";
     text.single("synod_files_expired_total", "counter", help, files.expired());
+    let help = "Comparisons of all chunks of this member with the files.";
+    text.single("synod_files_walks_total", "counter", help, files.walks());
     write_buckets(text, files.saved_usage().unwrap_or_default());
     write_disks(text, &files.own_disks());
 }

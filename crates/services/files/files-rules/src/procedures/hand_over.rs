@@ -84,11 +84,13 @@ pub(super) async fn count_unconfirmed<S: Store>(store: &S) -> Result<HandOver, S
     let placement = store.confirmed_placement().await?;
     let mut spans = vec![Span::ALL];
     let mut unconfirmed = 0;
+    let mut may_hide_last_copies = false;
     while !spans.is_empty() {
-        let had_absent_disk = store.has_absent_disk();
+        // Before and after: the disk may fail or return meanwhile.
+        may_hide_last_copies |= store.may_hide_last_copies().await;
         let findings = compare(store, spans).await?;
-        let has_absent_disk = had_absent_disk || store.has_absent_disk();
-        let needed = findings.matching(|finding| may_be_relied_on(finding, has_absent_disk));
+        may_hide_last_copies |= store.may_hide_last_copies().await;
+        let needed = findings.matching(may_be_relied_on);
         for confirmers in ask_holders(store, &placement, &needed).await {
             if !placement.may_leave(confirmers.len()) {
                 unconfirmed += 1;
@@ -96,16 +98,17 @@ pub(super) async fn count_unconfirmed<S: Store>(store: &S) -> Result<HandOver, S
         }
         spans = findings.rests;
     }
+    if may_hide_last_copies {
+        unconfirmed += 1;
+    }
     Ok(HandOver { unconfirmed, rows: placement.version(), members: placement.members().clone() })
 }
 
-fn may_be_relied_on(finding: Finding, has_absent_disk: bool) -> bool {
+fn may_be_relied_on(finding: Finding) -> bool {
     match finding {
         // An upload may have counted an uncommitted chunk towards its quorum.
         Finding::InPlace | Finding::Misplaced | Finding::Uncommitted => true,
-        // The last copy may be on that disk.
-        Finding::Missing => has_absent_disk,
-        Finding::Garbage => false,
+        Finding::Missing | Finding::Garbage => false,
     }
 }
 

@@ -44,8 +44,8 @@ pub trait Store: Cluster {
     /// Those of the chunks whose segments are missing, too short or cannot be opened.
     async fn cut_off(&self, names: Vec<ChunkName>) -> Result<BTreeSet<ChunkName>, Self::Error>;
 
-    /// Whether a disk is out of service, so that the store may have chunks that it does not list.
-    fn has_absent_disk(&self) -> bool;
+    /// Whether a disk is out of service, and may have copies that other members lack.
+    async fn may_hide_last_copies(&self) -> bool;
 
     /// Has another member [confirm its copies](super::confirm_copies). `None` if it fails; the caller limits the time.
     async fn ask_to_confirm(&self, holder: StoreId, held: Vec<Held>) -> Option<Vec<bool>>;

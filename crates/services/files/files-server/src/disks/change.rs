@@ -6,8 +6,10 @@ use super::vet::{Facts, NewDisk, Verdict, vet};
 use super::{CLUSTER_VERSION, DISK_REFUSED, OLD_CLUSTER, on_own_thread, update};
 use crate::Error;
 use crate::cluster::confirm;
-use crate::limits::{DISK_PATH_BYTES_MAX, DISK_PROBE_INTERVAL, DISK_STALLED_SECONDS, TICK};
-use crate::repair::store_facts;
+use crate::limits::{
+    DISK_FAILED_SECONDS, DISK_PATH_BYTES_MAX, DISK_PROBE_INTERVAL, DISK_STALLED_SECONDS, TICK,
+};
+use crate::repair::{are_others_complete, store_facts};
 use crate::shared::{Shared, lock, random};
 use crate::store::{DiskId, Presence};
 use std::collections::BTreeMap;
@@ -56,12 +58,21 @@ impl From<String> for DiskError {
 
 /// Makes a change on this member.
 pub(crate) async fn change(shared: &Arc<Shared>, change: &DiskChange) -> Result<(), DiskError> {
+    change_within(shared, change, Duration::from_secs(DISK_STALLED_SECONDS)).await
+}
+
+/// `patience` limits each access to the directory.
+async fn change_within(
+    shared: &Arc<Shared>,
+    change: &DiskChange,
+    patience: Duration,
+) -> Result<(), DiskError> {
     if !shared.cluster.has_version(CLUSTER_VERSION) {
         return Err(DiskError::Refused(OLD_CLUSTER.into()));
     }
     let _changing = shared.disks.changing.lock().await;
     let (path, verb, changed) = match change {
-        DiskChange::Add(asked) => (&asked.path, "added", add(shared, asked).await),
+        DiskChange::Add(asked) => (&asked.path, "added", add(shared, asked, patience).await),
         DiskChange::Remove { path, forces } => {
             (path, "removed", remove(shared, path, *forces).await)
         }
@@ -89,7 +100,7 @@ pub fn disk_path(text: &str) -> Result<PathBuf, String> {
     Ok(path.components().collect())
 }
 
-async fn add(shared: &Arc<Shared>, asked: &NewDisk) -> Result<(), DiskError> {
+async fn add(shared: &Arc<Shared>, asked: &NewDisk, patience: Duration) -> Result<(), DiskError> {
     let path = disk_path(&asked.path)?;
     let listed = shared.disks.list().at(&path).map(|(id, entry)| (id, entry.role));
     match listed.and_then(|(id, role)| Some((id, role, shared.store.presence(id)?))) {
@@ -99,19 +110,23 @@ async fn add(shared: &Arc<Shared>, asked: &NewDisk) -> Result<(), DiskError> {
         Some((id, _, Presence::Open(_) | Presence::Opening)) => {
             update(shared, move |list| list.set_role(id, Role::InUse)).await?;
         }
-        _ if path == shared.disks.built_in => add_built_in(shared, asked).await?,
-        _ => add_directory(shared, asked, path.clone()).await?,
+        _ if path == shared.disks.built_in => add_built_in(shared, asked, patience).await?,
+        _ => add_directory(shared, asked, path.clone(), patience).await?,
     }
     info!(path = %path.display(), "added a disk for files");
     forget_refusal(shared, &path);
-    shared.disks.retry.notify_waiters();
+    shared.disks.retry.send_replace(());
     Ok(())
 }
 
-async fn add_built_in(shared: &Arc<Shared>, asked: &NewDisk) -> Result<(), DiskError> {
+async fn add_built_in(
+    shared: &Arc<Shared>,
+    asked: &NewDisk,
+    patience: Duration,
+) -> Result<(), DiskError> {
     let path = shared.disks.built_in.clone();
     let looked_at = path.clone();
-    let is_mount_point = in_time(move || directory::is_mount_point(&looked_at)).await?;
+    let is_mount_point = in_time(patience, move || directory::is_mount_point(&looked_at)).await?;
     if !is_mount_point && !asked.shares {
         let reason = "it is on the file system of the data directory. Mount the disk, or add it \
                       with --shared if that is intended";
@@ -125,9 +140,10 @@ async fn add_directory(
     shared: &Arc<Shared>,
     asked: &NewDisk,
     path: PathBuf,
+    patience: Duration,
 ) -> Result<(), DiskError> {
     let (looked_at, data_directory) = (path.clone(), shared.disks.data_directory().to_owned());
-    let (found, locked) = in_time(move || inspect(&looked_at, &data_directory)).await?;
+    let (found, locked) = in_time(patience, move || inspect(&looked_at, &data_directory)).await?;
     // After the marker was read: a member that the confirmed state lacks was removed, and is not one that has just joined.
     confirm(&shared.cluster.meta).await?;
     if let Verdict::Found(id) = vet(asked, &found, &facts(shared))? {
@@ -138,9 +154,18 @@ async fn add_directory(
         return Ok(update(shared, relocate).await?);
     }
 
+    if shared.disks.list().at(&path).is_some()
+        && !asked.forces
+        && may_have_last_copies(shared).await?
+    {
+        let reason = "the failed disk at this path may have last copies, because a member lacks chunks or \
+                      does not respond. See `synod files status`. --force gives that disk up";
+        return Err(DiskError::Refused(reason.into()));
+    }
+
     let id = DiskId(random()?.max(1));
     let (marker, marked) = (own_marker(shared, id), path.clone());
-    in_time(move || marker.write(&marked).inspect(|()| drop(locked))).await?;
+    in_time(patience, move || marker.write(&marked).inspect(|()| drop(locked))).await?;
     let role_of_built_in = role_beside_first_disk(shared);
     let insert = move |list: &mut DiskList| {
         list.disks.retain(|_, replaced| replaced.path != path);
@@ -158,6 +183,11 @@ pub(super) fn own_marker(shared: &Shared, disk: DiskId) -> Marker {
     Marker { cluster: shared.options.cluster, member: shared.cluster.own.0, disk }
 }
 
+/// This cluster, and the one that it continues.
+pub(super) fn clusters(shared: &Shared) -> Vec<u64> {
+    [shared.options.cluster].into_iter().chain(shared.options.recovered_from).collect()
+}
+
 fn facts(shared: &Shared) -> Facts {
     let list = shared.disks.list();
     let device_if_open = |id: &DiskId| match shared.store.presence(*id)? {
@@ -168,10 +198,7 @@ fn facts(shared: &Shared) -> Facts {
     Facts {
         open: list.disks.keys().filter_map(device_if_open).collect(),
         list,
-        clusters: [shared.options.cluster]
-            .into_iter()
-            .chain(shared.options.recovered_from)
-            .collect(),
+        clusters: clusters(shared),
         own: shared.cluster.own.0,
         members: shared.cluster.meta.members().into_iter().map(|it| (it.id, it.name)).collect(),
     }
@@ -189,9 +216,10 @@ fn role_beside_first_disk(shared: &Shared) -> Option<Role> {
 
 /// Runs I/O on a directory that may hang.
 async fn in_time<T: Send + 'static>(
+    patience: Duration,
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> Result<T, String> {
-    let ended = timeout(Duration::from_secs(DISK_STALLED_SECONDS), on_own_thread(work)).await;
+    let ended = timeout(patience, on_own_thread(work)).await;
     let ended = ended.map_err(|_| "it does not respond. Check the disk".to_owned())?;
     ended.map_err(|error| explain(&error))
 }
@@ -233,7 +261,7 @@ pub fn check_new_disks(
         {
             facts.clusters.push(marker.cluster);
         }
-        let asked = NewDisk { path: path.display().to_string(), adopts: false, shares: false };
+        let asked = NewDisk::at(path);
         vet(&asked, &found, &facts).map_err(refusal)?;
         facts
             .list
@@ -261,7 +289,10 @@ async fn remove(shared: &Arc<Shared>, path: &str, forces: bool) -> Result<(), Di
         ));
     }
     match shared.store.presence(id) {
-        Some(Presence::Open(_)) if entry.role == Role::Removing => Ok(()),
+        Some(Presence::Open(_)) if entry.role == Role::Removing => {
+            let is_stuck = lock(&shared.disks.obstacle).is_some();
+            if forces && is_stuck { Ok(forget(shared, id).await?) } else { Ok(()) }
+        }
         Some(Presence::Open(disk)) => {
             let moving_bytes = disk.usage().bytes + bytes_being_moved(shared, &list);
             require_room(moving_bytes, shared.store.spare_bytes_beside(&disk))?;
@@ -274,6 +305,9 @@ async fn remove(shared: &Arc<Shared>, path: &str, forces: bool) -> Result<(), Di
         Some(Presence::Failed(_)) | None => {
             if !forces {
                 require_repair_to_have_ended(shared).await?;
+            }
+            if shared.store.disk(id).is_some() {
+                return Err(DiskError::Refused("it has just returned. Repeat the command".into()));
             }
             Ok(forget(shared, id).await?)
         }
@@ -297,12 +331,24 @@ fn require_room(moving_bytes: u64, spare_bytes: u64) -> Result<(), String> {
     ))
 }
 
-async fn require_repair_to_have_ended(shared: &Arc<Shared>) -> Result<(), DiskError> {
+async fn is_complete(shared: &Arc<Shared>) -> Result<bool, Error> {
     let facts = store_facts(shared).await?;
-    if facts.examined_rows > Revision(0) && facts.lacking == 0 {
+    Ok(facts.examined_rows > Revision(0) && facts.lacking == 0)
+}
+
+/// Whether a failed disk may have chunks that are nowhere else.
+async fn may_have_last_copies(shared: &Arc<Shared>) -> Result<bool, Error> {
+    if shared.cluster.placement()?.members().len() == 1 {
+        return Ok(!is_complete(shared).await?);
+    }
+    Ok(!are_others_complete(shared).await)
+}
+
+async fn require_repair_to_have_ended(shared: &Arc<Shared>) -> Result<(), DiskError> {
+    if is_complete(shared).await? && are_others_complete(shared).await {
         return Ok(());
     }
-    let reason = "it has failed, and the member has not fetched all its chunks again, so it may \
+    let reason = "it has failed, and a member lacks chunks or does not respond, so it may \
                   have last copies. See `synod files status`, and wait. --force gives the disk up";
     Err(DiskError::Refused(reason.into()))
 }
@@ -310,9 +356,13 @@ async fn require_repair_to_have_ended(shared: &Arc<Shared>) -> Result<(), DiskEr
 /// Takes a disk off the list. The caller holds [`super::Disks::changing`].
 pub(super) async fn forget(shared: &Arc<Shared>, id: DiskId) -> Result<(), Error> {
     let configured = shared.options.disks.clone();
+    let in_service = shared.store.disk(id).map(|_| Arc::clone(shared));
     update(shared, move |list| {
         let Some(Entry { path, .. }) = list.disks.remove(&id) else { return };
         info!(path = %path.display(), "removed a disk for files");
+        if let Some(shared) = in_service {
+            lock(&shared.disks.retiring).insert(id, path.clone());
+        }
         if configured.contains(&path) {
             list.removed.insert(path);
         }
@@ -347,10 +397,11 @@ pub(super) async fn add_configured(shared: &Arc<Shared>) {
 }
 
 async fn add_one_configured(shared: &Arc<Shared>, path: &Path) {
-    let asked = NewDisk { path: path.display().to_string(), adopts: false, shares: false };
+    let asked = NewDisk::at(path);
     let asked = DiskChange::Add(asked);
     while shared.disks.list().at(path).is_none() {
-        match change(shared, &asked).await {
+        // No operator waits, and the disk may be spinning up.
+        match change_within(shared, &asked, Duration::from_secs(DISK_FAILED_SECONDS)).await {
             Ok(()) => {}
             Err(DiskError::Refused(reason)) => {
                 shared.disks.bar_data_directory();

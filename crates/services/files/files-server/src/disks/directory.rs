@@ -3,7 +3,7 @@
 use crate::store::DiskId;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind, Write};
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use synod_chunk_store::{INDEX_DIRECTORY, SEGMENTS_DIRECTORY};
 
@@ -53,10 +53,15 @@ impl Marker {
     }
 }
 
+/// Creates or empties a file that only the node's user may read.
+pub(super) fn private_file(path: &Path) -> io::Result<File> {
+    File::options().write(true).create(true).truncate(true).mode(0o600).open(path)
+}
+
 /// Replaces a file atomically.
 pub(super) fn write_durably(directory: &Path, name: &str, text: &str) -> io::Result<()> {
     let temporary = directory.join(format!("{name}{TEMPORARY_SUFFIX}"));
-    let mut file = File::create(&temporary)?;
+    let mut file = private_file(&temporary)?;
     file.write_all(text.as_bytes())?;
     file.sync_all()?;
     fs::rename(temporary, directory.join(name))?;

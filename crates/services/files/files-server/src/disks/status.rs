@@ -130,6 +130,9 @@ pub(crate) fn own_disks(shared: &Shared) -> Vec<DiskStatus> {
     for (id, entry) in &shared.disks.list().disks {
         disks.extend(shared.store.presence(*id).map(|presence| describe(shared, entry, presence)));
     }
+    for path in lock(&shared.disks.retiring).values() {
+        disks.push(out_of_service(path, DiskState::Removing, String::new()));
+    }
     for (path, reason) in lock(&shared.disks.refused).iter() {
         disks.push(out_of_service(path, DiskState::Refused, reason.clone()));
     }

@@ -4,14 +4,14 @@
 //! - The store counts as incomplete from the failure or the return of a disk until the end of a walk that began afterwards.
 //! - A disk is opened again only after every thread has let go of it.
 
-use super::change::own_marker;
+use super::change::{clusters, own_marker};
 use super::directory::{self, MARKER, Marker};
 use super::list::Entry;
 use super::{DISK_FAILED, on_own_thread, update_now};
 use crate::limits::{DISK_PROBE_INTERVAL, DISK_REST_MAX, TICK};
 use crate::repair::scrub;
 use crate::service::Failure;
-use crate::shared::Shared;
+use crate::shared::{Shared, lock};
 use crate::store::{ChunkDisk, DiskId, Guard, GuardedDisk, Medium, Presence};
 use futures::stream::{FuturesUnordered, StreamExt};
 use std::collections::BTreeSet;
@@ -88,10 +88,11 @@ impl<'a> Supervisor<'a> {
     async fn keep_in_service(&mut self) -> Infallible {
         loop {
             let begun = Instant::now();
+            let mut retry = self.shared.disks.retry.subscribe();
             let cause = self.serve().await;
             let rest = self.take_out(&cause, begun.elapsed());
             self.until_released().await;
-            let _ = timeout(rest, self.shared.disks.retry.notified()).await;
+            let _ = timeout(rest, retry.changed()).await;
             self.guard = Arc::default();
         }
     }
@@ -151,6 +152,10 @@ impl<'a> Supervisor<'a> {
     /// Returns how long the disk rests.
     fn take_out(&mut self, cause: &str, served: Duration) -> Duration {
         self.guard.fail(cause.to_owned());
+        if self.disk.is_some() {
+            // Also before, so that the store does not count as complete in between.
+            self.shared.backlog.require_walk();
+        }
         self.shared.store.set_presence(self.id, Presence::Failed(cause.to_owned()));
         let path = self.entry.as_ref().expect("it was opened by one").path.display();
         self.shared.cluster.meta.environment().problems.raise(MemberProblem {
@@ -202,6 +207,7 @@ impl<'a> Supervisor<'a> {
         if let Err(error) = cleared.await {
             warn!(%error, "cannot delete what is left of a removed disk");
         }
+        lock(&self.shared.disks.retiring).remove(&id);
     }
 }
 
@@ -227,6 +233,9 @@ fn locate(shared: &Shared, id: DiskId, entry: &Entry, guard: &Arc<Guard>) -> io:
     let marker = Marker::read(path)?.ok_or_else(|| unmarked(path))?;
     if marker.disk != id {
         return Err(follow_other_disk(shared, marker, path));
+    }
+    if !clusters(shared).contains(&marker.cluster) {
+        return Err(io::Error::other(format!("it belongs to the cluster {:x}", marker.cluster)));
     }
     let locked = locked.ok_or_else(|| io::Error::other("another node is using it"))?;
     // After a recovery the cluster has another id.
@@ -271,6 +280,9 @@ fn locate_built_in(shared: &Shared, entry: &Entry, guard: &Arc<Guard>) -> io::Re
     // If it has segments, the operator has moved them to the data directory.
     if entry.is_mount_point && !is_mount_point && !directory::has_store(path) {
         return Err(io::Error::other(NOT_MOUNTED));
+    }
+    if path.join(MARKER).exists() {
+        return Err(io::Error::other("a disk that belongs at another path is mounted there"));
     }
     if entry.is_mount_point != is_mount_point {
         update_now(shared, |list| list.set_mount_point(DiskId::BUILT_IN, is_mount_point))?;

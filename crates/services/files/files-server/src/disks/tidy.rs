@@ -9,16 +9,13 @@ use crate::Error;
 use crate::limits::{DISK_PROBE_INTERVAL, MOVED_CHUNKS_MAX, MOVING_CHUNKS_MAX};
 use crate::shared::{Shared, blocking, lock};
 use crate::status::Condition;
-use crate::store::{ChunkDisk, Copies, DiskId};
+use crate::store::{ChunkDisk, Copies, DiskId, Keeper};
 use futures::stream::{self, StreamExt};
 use std::sync::Arc;
-use synod_chunk_store::{Chunk, ChunkName, IndexEntry, ReadError};
+use synod_chunk_store::{Chunk, IndexEntry, ReadError};
 use synod_files_rules::{ChunkId, Span};
 use tokio::time::sleep;
 use tracing::debug;
-
-/// A chunk, and the disk that keeps it.
-type Kept = (ChunkName, Arc<ChunkDisk>);
 
 /// Runs until it is dropped.
 pub(super) async fn tidy(shared: &Arc<Shared>) {
@@ -66,10 +63,10 @@ async fn empty(shared: &Arc<Shared>, id: DiskId, disk: &Arc<ChunkDisk>) -> Resul
     if !is_removing(shared, id) {
         return Ok(());
     }
-    disk.settle().await?;
+    disk.settle_unless_stalled().await?;
     if disk.usage().chunks > 0 {
         return Err(Error::Internal(
-            "some of its chunks cannot be read, and wait for repair".into(),
+            "some of its chunks cannot be read. If repair does not replace them, --force gives them up".into(),
         ));
     }
     forget(shared, id).await
@@ -78,7 +75,7 @@ async fn empty(shared: &Arc<Shared>, id: DiskId, disk: &Arc<ChunkDisk>) -> Resul
 /// Finds the keepers of chunks, several at a time, and frees the other copies of those that have one.
 async fn keep_all(
     shared: &Shared,
-    searches: Vec<impl Future<Output = Result<Option<Kept>, Error>>>,
+    searches: Vec<impl Future<Output = Result<Option<Keeper>, Error>>>,
 ) -> Result<(), Error> {
     let mut found = stream::iter(searches).buffer_unordered(MOVING_CHUNKS_MAX);
     let (mut kept, mut result) = (Vec::new(), Ok(()));
@@ -97,9 +94,9 @@ async fn keep_all(
 
 async fn move_chunk(
     shared: &Shared,
-    from: &ChunkDisk,
+    from: &Arc<ChunkDisk>,
     chunk: IndexEntry,
-) -> Result<Option<Kept>, Error> {
+) -> Result<Option<Keeper>, Error> {
     let disks = shared.store.likely_holders(chunk.name).await?;
     if disks.len() > 1 {
         return choose_keeper(shared, Copies { chunk, disks }).await;
@@ -114,18 +111,19 @@ async fn move_chunk(
         }
         Err(error) => return Err(Error::Internal(error.to_string())),
     };
-    // It moves anyway: its other blocks may be the last intact ones.
-    if !blocks.is_intact() {
-        shared.backlog.suspect(chunk.name);
-    }
+    // A damaged copy moves, too: its other blocks may be the last intact ones.
+    let is_intact = blocks.is_intact();
     shared.store.admitted().await;
     let moved = Chunk { name: chunk.name, slot: chunk.slot, blocks };
     let keeper = shared.store.write(moved, false).await.map_err(unwritten)?;
-    // If it was freed after it was read, the new copy must be freed, too.
-    if from.read(chunk.name, 0, 1).await? == Err(ReadError::Missing) {
+    if !is_intact {
+        shared.backlog.suspect(chunk.name);
+    }
+    // If it was freed or repaired after it was read, the new copy must be freed, too.
+    if !is_intact || from.read(chunk.name, 0, 1).await? == Err(ReadError::Missing) {
         shared.backlog.hint(ChunkId::from(chunk.name).piece);
     }
-    Ok(Some((chunk.name, keeper)))
+    Ok(Some(Keeper::instead_of(chunk.name, keeper, Arc::clone(from))))
 }
 
 fn unwritten(condition: Condition) -> Error {
@@ -135,13 +133,13 @@ fn unwritten(condition: Condition) -> Error {
     })
 }
 
-async fn choose_keeper(shared: &Shared, copies: Copies) -> Result<Option<Kept>, Error> {
+async fn choose_keeper(shared: &Shared, copies: Copies) -> Result<Option<Keeper>, Error> {
     let _memory = shared.memory.fetching.take(copies.chunk.length as usize).await;
     let keeper = copies.best_intact().await?;
     if keeper.is_none() {
         shared.backlog.suspect(copies.chunk.name);
     }
-    Ok(keeper.map(|keeper| (copies.chunk.name, keeper)))
+    Ok(keeper.map(|keeper| Keeper::only(copies.chunk.name, keeper)))
 }
 
 async fn free_spare_copies(shared: &Shared) -> Result<(), Error> {

@@ -19,6 +19,15 @@ pub struct NewDisk {
     pub adopts: bool,
     /// Whether to take it although it has no file system of its own.
     pub shares: bool,
+    /// Whether to replace a failed disk although that may have last copies.
+    pub forces: bool,
+}
+
+impl NewDisk {
+    /// Without any option.
+    pub(super) fn at(path: &Path) -> Self {
+        Self { path: path.display().to_string(), adopts: false, shares: false, forces: false }
+    }
 }
 
 /// What the member knows.
@@ -50,6 +59,7 @@ pub(super) fn vet(asked: &NewDisk, found: &Inspection, facts: &Facts) -> Result<
         ));
     }
     if let Owner::Marked(marker) = found.owner
+        && facts.clusters.contains(&marker.cluster)
         && let Some(listed) = facts.list.disks.get(&marker.disk)
     {
         if facts.open.contains_key(&marker.disk) {
@@ -85,9 +95,12 @@ fn vet_marked(
         return require_adoption(asked, &format!("it belongs to the cluster {:x}", marker.cluster));
     }
     match facts.members.get(&marker.member) {
-        Some(name) if marker.member != facts.own => Err(format!(
-            "it belongs to the member {name}. Remove the disk there, or remove that member"
-        )),
+        Some(name) if marker.member != facts.own && found.is_in_use => {
+            Err(format!("it belongs to the member {name}. Remove the disk there first"))
+        }
+        Some(name) if marker.member != facts.own => {
+            require_adoption(asked, &format!("it belongs to the member {name}"))
+        }
         // The chunks are this cluster's. The store keeps those that it needs.
         _ if found.has_segments => Ok(()),
         _ => require_own_file_system(asked, found, facts),
@@ -173,8 +186,9 @@ mod tests {
 
     /// The refusal without options, and the option that lifts it.
     fn refusal(path: &str, found: &Inspection) -> (String, &'static str) {
-        let with =
-            |adopts, shares| vet(&NewDisk { path: path.into(), adopts, shares }, found, &facts());
+        let with = |adopts, shares| {
+            vet(&NewDisk { path: path.into(), adopts, shares, forces: false }, found, &facts())
+        };
         let option = match (with(true, false).is_ok(), with(false, true).is_ok()) {
             (true, _) => "--adopt",
             (_, true) => "--shared",
@@ -187,7 +201,7 @@ mod tests {
 
     #[test]
     fn empty_directories_and_disks_of_former_members_are_taken() {
-        let asked = NewDisk { path: "/new".into(), adopts: false, shares: false };
+        let asked = NewDisk::at(Path::new("/new"));
         for found in [
             Inspection::default(),
             marked(10, 3, DiskId(9)),
@@ -209,7 +223,13 @@ mod tests {
                 "it belongs to the cluster c",
                 "",
             ),
-            (marked(10, 2, DiskId(9)), "it belongs to the member n2", ""),
+            (marked(10, 2, DiskId(9)), "it belongs to the member n2", "--adopt"),
+            (
+                Inspection { is_in_use: true, ..marked(10, 2, DiskId(9)) },
+                "it belongs to the member n2",
+                "",
+            ),
+            (marked(12, 1, FAILED), "it belongs to the cluster c", "--adopt"),
             (marked(10, 1, OPEN), "it is the same disk as /open, or a copy of it", ""),
             (Inspection { owner: Owner::Unknown, ..empty() }, "its marker is damaged", "--adopt"),
             (

@@ -1,5 +1,6 @@
 //! What a store has yet to look at, and what it found there last. It is only in memory: a walk finds it all again.
 
+use super::follow::Followed;
 use crate::limits::{
     EXAMINE_DELAY_MAX, EXAMINE_DELAY_MIN, EXAMINED_PIECES_MAX, QUEUED_PIECES_MAX,
     REPAIR_WARNING_INTERVAL, REPORTED_NAMES_MAX,
@@ -9,13 +10,13 @@ use crate::status::Problems;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::Bound;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use synod_backoff::Backoff;
 use synod_catalog::StoreFacts;
 use synod_chunk_store::ChunkName;
-use synod_files_rules::{Blob, ChunkId, PieceId, Span};
-use synod_mvcc::{Revision, WatchStream};
+use synod_files_rules::{Blob, ChunkId, PieceId, Placement, Span};
+use synod_mvcc::Revision;
 use tokio::sync::watch;
 use tokio::time::Instant;
 use tracing::warn;
@@ -31,7 +32,7 @@ pub(crate) struct Backlog {
     /// The last request for a walk that was met, and the version of the rows that this walk went by.
     pub(super) walked: watch::Sender<(u64, Revision)>,
     /// The changes of pieces that it has not been told of yet.
-    pub(super) changes: Mutex<Option<WatchStream>>,
+    pub(super) changes: Mutex<Option<Followed>>,
 }
 
 #[derive(Debug, Default)]
@@ -47,6 +48,9 @@ struct Inner {
     /// The request for a walk without which the store does not know what it lacks.
     required: u64,
     is_walking: bool,
+    /// Whether an operator has asked for a walk.
+    was_asked: bool,
+    last_walk: Option<LastWalk>,
     warned: Option<Instant>,
     summary: Summary,
 }
@@ -58,6 +62,13 @@ struct Queued {
     /// Counts the hints since it was last examined. One may arrive during an examination.
     hints: u64,
     problems: Problems,
+}
+
+/// What the last complete walk went by, and when the next one is due.
+#[derive(Clone, Debug)]
+pub(super) struct LastWalk {
+    pub(super) placement: Arc<Placement>,
+    pub(super) next_at: Instant,
 }
 
 /// The walk that operators, or lost events, ask for.
@@ -78,6 +89,7 @@ pub(crate) struct Summary {
     pub(crate) replaced: u64,
     pub(crate) freed: u64,
     pub(crate) lost_reads: u64,
+    pub(crate) walks: u64,
 }
 
 impl Backlog {
@@ -147,7 +159,11 @@ impl Backlog {
 
     /// Asks for a walk that begins after this call, and waits for its end.
     pub(crate) async fn walk(&self, verifies: bool) {
-        let number = lock(&self.inner).want_walk(verifies);
+        let number = {
+            let mut inner = lock(&self.inner);
+            inner.was_asked = true;
+            inner.want_walk(verifies)
+        };
         let _ = self.walked.subscribe().wait_for(|(walked, _)| *walked >= number).await;
     }
 
@@ -163,6 +179,7 @@ impl Backlog {
             inner.require_walk();
         }
         inner.is_walking = true;
+        inner.summary.walks += 1;
         let wanted = inner.wanted;
         inner.wanted.verifies = false;
         Some(wanted)
@@ -171,6 +188,35 @@ impl Backlog {
     pub(super) fn end_walk(&self, wanted: Wanted, rows: Revision) {
         lock(&self.inner).is_walking = false;
         self.walked.send_replace((wanted.number, rows));
+    }
+
+    pub(super) fn last_walk(&self) -> Option<LastWalk> {
+        lock(&self.inner).last_walk.clone()
+    }
+
+    pub(super) fn set_last_walk(&self, walk: LastWalk) {
+        lock(&self.inner).last_walk = Some(walk);
+    }
+
+    /// Lets the last walk count for newer rows, which have brought this store no change.
+    pub(super) fn carry_over(&self, walk: LastWalk) {
+        self.walked.send_modify(|(_, rows)| *rows = walk.placement.version());
+        self.set_last_walk(walk);
+    }
+
+    /// The walk that the start has required, unless an operator waits for it, too.
+    pub(super) fn walk_of_start(&self) -> Option<Wanted> {
+        let inner = lock(&self.inner);
+        (!inner.was_asked).then_some(inner.wanted)
+    }
+
+    /// The pieces that are not in order or not examined, if the store knows them all and has no damage.
+    pub(super) fn all_that_is_open(&self) -> Option<Vec<PieceId>> {
+        let (walked, _) = *self.walked.borrow();
+        let inner = lock(&self.inner);
+        let knows_all = walked >= inner.required && inner.overflow.is_none();
+        let has_damage = !inner.suspects.is_empty() || inner.summary.problems.damaged > 0;
+        (knows_all && !has_damage).then(|| inner.pieces.keys().copied().collect())
     }
 
     /// The pieces whose time has come, each with the number of its hints. They stay until they are settled.

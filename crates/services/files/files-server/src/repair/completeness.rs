@@ -3,17 +3,20 @@
 use super::follow::{follow, missing_in};
 use crate::Error;
 use crate::limits::{
-    LAST_COPY_GRACE, RECHECKED_PIECES_MAX, SURVEY_INTERVAL_MIN, SURVEY_REST_FACTOR,
+    LAST_COPY_GRACE, RECHECKED_PIECES_MAX, SLOW_TIMEOUT, SURVEY_INTERVAL_MIN, SURVEY_REST_FACTOR,
 };
 use crate::shared::{Shared, blocking};
+use crate::status::Problems;
 use crate::store::ChunkDisk;
+use crate::stores::{self, Request, Response};
 use futures::future::join_all;
 use std::sync::Arc;
 use synod_access::{FindingKind, MemberProblem};
 use synod_catalog::StoreFacts;
 use synod_chunk_store::{ChunkStore, ReadError};
+use synod_consensus::StoreId;
 use synod_files_rules::PieceId;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 /// The kind of the finding that the store cannot use its disk.
 const UNUSABLE: FindingKind = FindingKind::new("files-unusable");
@@ -36,6 +39,19 @@ pub(crate) async fn store_facts(shared: &Arc<Shared>) -> Result<StoreFacts, Erro
     }
     facts.lacking += awaited.len() as u64;
     Ok(facts)
+}
+
+/// Whether every other member responds, and has all the chunks that it should have and can get.
+pub(crate) async fn are_others_complete(shared: &Arc<Shared>) -> bool {
+    let Ok(placement) = shared.cluster.placement() else { return false };
+    let is_complete = async |member: &StoreId| {
+        let asked = timeout(SLOW_TIMEOUT, stores::ask(shared, *member, Request::Status)).await;
+        let Ok(Some(Response::Status(status))) = asked else { return false };
+        let Problems { missing, damaged, lost, .. } = status.problems;
+        !status.is_comparing && missing + damaged <= lost
+    };
+    let others = placement.members().iter().filter(|member| **member != shared.cluster.own);
+    join_all(others.map(is_complete)).await.into_iter().all(|is_complete| is_complete)
 }
 
 async fn still_awaited(shared: &Arc<Shared>, pieces: Vec<PieceId>) -> Result<Vec<PieceId>, Error> {
@@ -72,7 +88,7 @@ pub(crate) async fn survey_segments(shared: &Shared) -> Result<(), Error> {
 async fn survey_disk(shared: &Shared, disk: &ChunkDisk) -> Result<(), Error> {
     disk.room().map_err(|error| Error::Internal(error.to_string()))?;
     let backlog = Arc::clone(&shared.backlog);
-    let surveyed = disk.access(move |reader| {
+    let surveyed = disk.access_unless_stalled(move |reader| {
         let has_lost_bytes = reader.has_lost_bytes()?;
         // Here, because the caller does not wait for a disk that stalls, and no later survey finds this loss again.
         if has_lost_bytes {

@@ -4,10 +4,31 @@ use crate::Error;
 use crate::shared::{Shared, blocking, lock};
 use std::sync::Arc;
 use synod_files_rules::{Finding, PieceId, Span, State, all_pieces, piece_in};
-use synod_mvcc::{WatchLimits, WatchMessage, WatchPoll, WatchRequest, WatchStream};
+use synod_mvcc::{Revision, WatchLimits, WatchMessage, WatchPoll, WatchRequest, WatchStream};
 
 /// The number of polls before other work gets its turn. Each looks at about a thousand events.
 const POLLS_MAX: usize = 8;
+
+/// The changes of pieces that a store has yet to be told of.
+#[derive(Debug)]
+pub(super) struct Followed {
+    stream: WatchStream,
+    /// It was told of all up to this revision.
+    pub(super) revision: Revision,
+}
+
+impl Followed {
+    pub(super) fn from(revision: Revision, state: &State) -> Self {
+        let request = WatchRequest {
+            start: Some(revision.next()),
+            fragment: true,
+            ..WatchRequest::new(all_pieces())
+        };
+        let mut stream = WatchStream::new(WatchLimits::default());
+        stream.create(request, &state.0);
+        Self { stream, revision }
+    }
+}
 
 /// Adds the pieces that have changed to the backlog. Returns whether more changes wait.
 pub(super) async fn follow(shared: &Arc<Shared>) -> Result<bool, Error> {
@@ -15,21 +36,20 @@ pub(super) async fn follow(shared: &Arc<Shared>) -> Result<bool, Error> {
     blocking(move || poll(&shared, &mut lock(&shared.backlog.changes))).await
 }
 
-fn poll(shared: &Shared, changes: &mut Option<WatchStream>) -> Result<bool, Error> {
+fn poll(shared: &Shared, changes: &mut Option<Followed>) -> Result<bool, Error> {
     let state = shared.cluster.state()?;
     // After an error events may be lost, so the stream is put back only on success.
-    let mut stream = changes.take().unwrap_or_else(|| {
+    let mut followed = changes.take().unwrap_or_else(|| {
         // The walk covers what has happened until now.
         shared.backlog.require_walk();
-        let mut stream = WatchStream::new(WatchLimits::default());
-        stream.create(WatchRequest { fragment: true, ..WatchRequest::new(all_pieces()) }, &state.0);
-        stream
+        Followed::from(state.0.revision(), &state)
     });
     let mut is_idle = false;
     for _ in 0..POLLS_MAX {
-        match stream.poll(&state.0).map_err(|fatal| Error::Internal(fatal.to_string()))? {
+        match followed.stream.poll(&state.0).map_err(|fatal| Error::Internal(fatal.to_string()))? {
             WatchPoll::Idle => {
                 is_idle = true;
+                followed.revision = state.0.revision();
                 break;
             }
             WatchPoll::Message(WatchMessage::Events { events, .. }) => {
@@ -43,7 +63,7 @@ fn poll(shared: &Shared, changes: &mut Option<WatchStream>) -> Result<bool, Erro
             WatchPoll::Message(_) | WatchPoll::Busy => {}
         }
     }
-    *changes = Some(stream);
+    *changes = Some(followed);
     Ok(!is_idle)
 }
 

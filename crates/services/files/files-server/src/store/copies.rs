@@ -25,6 +25,35 @@ pub(crate) struct Copies {
     pub(crate) disks: Vec<Arc<ChunkDisk>>,
 }
 
+/// The disk that keeps a chunk, whose copy was just written or verified.
+pub(crate) struct Keeper {
+    name: ChunkName,
+    disk: Arc<ChunkDisk>,
+    /// The one disk that gives its copy up; `None` for all others.
+    source: Option<Arc<ChunkDisk>>,
+}
+
+impl Keeper {
+    /// Of an intact copy.
+    pub(crate) fn only(name: ChunkName, disk: Arc<ChunkDisk>) -> Self {
+        Self { name, disk, source: None }
+    }
+
+    /// Of a copy that is only as good as the one on `source`.
+    pub(crate) fn instead_of(
+        name: ChunkName,
+        disk: Arc<ChunkDisk>,
+        source: Arc<ChunkDisk>,
+    ) -> Self {
+        Self { name, disk, source: Some(source) }
+    }
+
+    fn replaces(&self, other: &Arc<ChunkDisk>) -> bool {
+        !Arc::ptr_eq(&self.disk, other)
+            && self.source.as_ref().is_none_or(|source| Arc::ptr_eq(source, other))
+    }
+}
+
 /// What a job can ask and decide while it holds the store's order.
 pub(crate) struct Decisions {
     disks: Vec<Arc<ChunkDisk>>,
@@ -42,12 +71,11 @@ impl Decisions {
         self.free_where(|_| names.to_vec());
     }
 
-    /// Frees each chunk on all disks but the one beside it, if that one still has it.
-    fn keep_only(&mut self, mut kept: Vec<(ChunkName, Arc<ChunkDisk>)>) {
-        kept.retain(|(name, keeper)| has_working_copy(keeper, *name));
+    /// Frees the copies that keepers replace, if those still have theirs.
+    fn keep_only(&mut self, mut kept: Vec<Keeper>) {
+        kept.retain(|keeper| has_working_copy(&keeper.disk, keeper.name));
         self.free_where(|disk| {
-            let elsewhere = kept.iter().filter(|(_, keeper)| !Arc::ptr_eq(keeper, disk));
-            elsewhere.map(|(name, _)| *name).collect()
+            kept.iter().filter(|keeper| keeper.replaces(disk)).map(|keeper| keeper.name).collect()
         });
     }
 
@@ -89,11 +117,8 @@ impl Store {
         Ok(result)
     }
 
-    /// Frees each chunk on all disks but the one beside it, whose copy the caller has written or verified.
-    pub(crate) async fn keep_only(
-        self: &Arc<Self>,
-        kept: Vec<(ChunkName, Arc<ChunkDisk>)>,
-    ) -> Result<(), Error> {
+    /// Frees the copies that these keepers replace.
+    pub(crate) async fn keep_only(self: &Arc<Self>, kept: Vec<Keeper>) -> Result<(), Error> {
         if kept.is_empty() {
             return Ok(());
         }
@@ -110,7 +135,7 @@ impl Store {
         let was_complete = !self.has_absent_disk();
         let mut worst = Ok(Err(ReadError::Missing));
         for disk in self.likely_holders(name).await? {
-            match disk.read(name, first, count).await {
+            match disk.read_unless_stalled(name, first, count).await {
                 Ok(Ok(blocks)) => return Ok(Ok(blocks)),
                 Ok(Err(ReadError::Missing)) => {}
                 failure => worst = failure,
@@ -130,7 +155,7 @@ impl Store {
         }
         let copies = Copies { chunk, disks };
         let Some(keeper) = copies.best_intact().await? else { return Ok(!copies.disks.is_empty()) };
-        self.keep_only(vec![(chunk.name, keeper)]).await?;
+        self.keep_only(vec![Keeper::only(chunk.name, keeper)]).await?;
         Ok(false)
     }
 
@@ -186,9 +211,8 @@ impl Store {
         }
         let names: Arc<[ChunkName]> = names.into();
         let disks = self.disks();
-        // The copies on a stalled disk are not confirmed anyway, and the store counts as incomplete.
-        let working = disks.iter().filter(|disk| disk.guard().works());
-        let found = try_join_all(working.map(|disk| cut_off_on(disk, Arc::clone(&names)))).await?;
+        let found =
+            try_join_all(disks.iter().map(|disk| cut_off_on(disk, Arc::clone(&names)))).await?;
         let mut times_cut_off = BTreeMap::<ChunkName, usize>::new();
         for name in found.into_iter().flatten() {
             *times_cut_off.entry(name).or_default() += 1;

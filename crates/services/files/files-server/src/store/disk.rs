@@ -2,7 +2,8 @@
 //!
 //! # Invariants
 //! - A chunk is acknowledged only after its sync.
-//! - No caller waits for a stalled disk, unless the call says so. Such a disk holds only its own threads.
+//! - No request of a client waits for a stalled disk. Background work waits until the disk has failed, so that it gets past a sector
+//!   whose read takes seconds to fail.
 //! - A chunk is hidden from the moment in which its erasure is queued.
 
 use super::queue::Queue;
@@ -30,6 +31,7 @@ use synod_files_rules::procedures::Admission;
 use synod_storage::{Disk, Space};
 use tokio::sync::oneshot;
 
+const UNWRITABLE: Error = Error::Unavailable("the store of chunks cannot write");
 const OUT_OF_SERVICE: Error = Error::Unavailable("a disk of this member does not work");
 
 /// The space of a file system, as the store sees it.
@@ -199,20 +201,17 @@ impl ChunkDisk {
         }
     }
 
-    /// Stores a verified chunk durably. With `replaces`, a copy that is there is freed first. It waits for a stalled disk.
+    /// Stores a verified chunk durably. With `replaces`, a copy that is there is freed first.
     pub(super) async fn put(&self, chunk: Chunk, replaces: bool) -> Result<(), Condition> {
         let bytes = chunk.blocks.data.len();
         self.queued_bytes.fetch_add(bytes, Ordering::Relaxed);
         let _queued = Queued { total: &self.queued_bytes, bytes };
-        // The queue of a disk that hangs would keep the chunk after its sender has given up.
-        self.guard().until(|health| *health != Health::Stalled).await;
-        let (stored, result) = oneshot::channel();
-        self.jobs.send(Job::Put { chunk, replaces, stored }).map_err(|_| Condition::Unreachable)?;
-        tokio::select! {
-            biased;
-            result = result => result.unwrap_or(Err(Condition::Unreachable)),
-            _ = self.guard().failed() => Err(Condition::Unreachable),
-        }
+        let put = async {
+            let (stored, result) = oneshot::channel();
+            self.jobs.send(Job::Put { chunk, replaces, stored }).ok()?;
+            result.await.ok()
+        };
+        self.unless_stalled(put).await.ok().flatten().unwrap_or(Err(Condition::Unreachable))
     }
 
     /// Runs `work` on the thread, after all earlier jobs and before all later ones, unless there is no store.
@@ -220,15 +219,17 @@ impl ChunkDisk {
         &self,
         work: impl FnOnce(&mut ChunkStore) -> Result<(), StoreError> + Send + 'static,
     ) -> Result<(), Error> {
-        if !self.guard().works() {
-            return Err(OUT_OF_SERVICE);
-        }
-        self.completion(self.enqueue(work)).await
+        self.unless_failed(self.enqueue(work)).await?.map_err(|_| UNWRITABLE)
     }
 
     /// Waits until the index has every chunk that was put before, unless it was refused.
     pub(crate) async fn settle(&self) -> Result<(), Error> {
         self.run(|_| Ok(())).await
+    }
+
+    /// Like [`ChunkDisk::settle`], but it gives up on a stalled disk.
+    pub(crate) async fn settle_unless_stalled(&self) -> Result<(), Error> {
+        self.unless_stalled(self.settle()).await?
     }
 
     /// Hides chunks, and queues their erasure. The caller holds the store's order.
@@ -247,8 +248,7 @@ impl ChunkDisk {
 
     /// Waits for a job. It stays queued if the disk stalls.
     pub(super) async fn completion(&self, done: oneshot::Receiver<()>) -> Result<(), Error> {
-        let done = self.while_working(done).await?;
-        done.map_err(|_| Error::Unavailable("the store of chunks cannot write"))
+        self.unless_stalled(done).await?.map_err(|_| UNWRITABLE)
     }
 
     /// Whether the disk has a chunk. It reads only the index, on the caller's thread.
@@ -282,6 +282,16 @@ impl ChunkDisk {
         Ok(read.unwrap_or(Err(ReadError::Missing)))
     }
 
+    /// Like [`ChunkDisk::read`], for a client.
+    pub(super) async fn read_unless_stalled(
+        &self,
+        name: ChunkName,
+        first: u32,
+        count: u32,
+    ) -> Result<Result<Blocks, ReadError>, Error> {
+        self.unless_stalled(self.read(name, first, count)).await?
+    }
+
     /// Reads a whole chunk, and returns whether it passes its checksums; `None` if it is not there.
     pub(crate) async fn verify(&self, chunk: IndexEntry) -> Result<Option<bool>, Error> {
         match self.read(chunk.name, 0, chunk.length.div_ceil(BLOCK_BYTES as u32)).await? {
@@ -307,11 +317,19 @@ impl ChunkDisk {
                 let result = work(&reader);
                 drop((reader, thread));
                 // What looks like damage may be the failure of the whole disk.
-                if guard.works() { Ok(Some(result)) } else { Err(OUT_OF_SERVICE) }
+                if guard.has_failed() { Err(OUT_OF_SERVICE) } else { Ok(Some(result)) }
             })
             .await
         };
-        self.while_working(accessed).await?
+        self.unless_failed(accessed).await?
+    }
+
+    /// Like [`ChunkDisk::access`], but it gives up on a stalled disk.
+    pub(crate) async fn access_unless_stalled<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&ChunkReader) -> T + Send + 'static,
+    ) -> Result<Option<T>, Error> {
+        self.unless_stalled(self.access(work)).await?
     }
 
     fn enqueue(
@@ -329,7 +347,16 @@ impl ChunkDisk {
         done
     }
 
-    async fn while_working<T>(&self, work: impl Future<Output = T>) -> Result<T, Error> {
+    async fn unless_failed<T>(&self, work: impl Future<Output = T>) -> Result<T, Error> {
+        tokio::select! {
+            biased;
+            _ = self.guard().failed() => Err(OUT_OF_SERVICE),
+            result = work => Ok(result),
+        }
+    }
+
+    /// `work` does not begin if the disk is stalled already.
+    async fn unless_stalled<T>(&self, work: impl Future<Output = T>) -> Result<T, Error> {
         tokio::select! {
             biased;
             _ = self.guard().until(|health| *health != Health::Works) => Err(OUT_OF_SERVICE),

@@ -53,6 +53,10 @@ impl Guard {
         *self.health.borrow() == Health::Works
     }
 
+    pub(crate) fn has_failed(&self) -> bool {
+        matches!(*self.health.borrow(), Health::Failed(_))
+    }
+
     /// The first cause stays.
     pub(crate) fn fail(&self, cause: String) {
         self.set(Health::Failed(cause));

@@ -106,7 +106,7 @@ async fn two_decisions_for_different_keepers_leave_one_copy() {
     let two = two_disks();
     two.put_on_both(&chunk(1)).await;
     for keeper in &two.disks {
-        two.store.keep_only(vec![(chunk(1).name, Arc::clone(keeper))]).await.unwrap();
+        two.store.keep_only(vec![Keeper::only(chunk(1).name, Arc::clone(keeper))]).await.unwrap();
     }
     assert_eq!(two.counts(), [1, 0]);
 }

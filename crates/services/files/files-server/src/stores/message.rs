@@ -70,8 +70,8 @@ impl Request {
             Self::Check { verifies } => out.u8(6).bool(*verifies),
             Self::Lost => out.u8(7),
             Self::Disks => out.u8(8),
-            Self::ChangeDisk(DiskChange::Add(NewDisk { path, adopts, shares })) => {
-                out.u8(9).string(path).bool(*adopts).bool(*shares)
+            Self::ChangeDisk(DiskChange::Add(NewDisk { path, adopts, shares, forces })) => {
+                out.u8(9).string(path).bool(*adopts).bool(*shares).bool(*forces)
             }
             Self::ChangeDisk(DiskChange::Remove { path, forces }) => {
                 out.u8(10).string(path).bool(*forces)
@@ -101,6 +101,7 @@ impl Request {
                 path: fields.string()?,
                 adopts: fields.bool()?,
                 shares: fields.bool()?,
+                forces: fields.bool()?,
             })),
             10 => Self::ChangeDisk(DiskChange::Remove {
                 path: fields.string()?,

@@ -167,3 +167,36 @@ async fn a_member_leaves_only_once_the_others_have_its_chunks() {
     assert!(cluster.at("n2").get("key").await.unwrap() == bytes);
     cluster.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_store_is_complete_after_a_restart_without_a_walk_unless_its_segments_have_changed() {
+    let mut cluster = Cluster::start(&NODES).await;
+    let until_complete = async |cluster: &Cluster| {
+        until(async || {
+            let facts = cluster.at("n3").files.own_facts().await;
+            facts.examined_rows.0 > 0 && facts.lacking == 0
+        })
+        .await;
+    };
+    cluster.at("n1").put("before", &content(5000)).await.unwrap();
+    cluster.until_stores(all_have(1)).await;
+    until_complete(&cluster).await;
+
+    let third = cluster.stop_service("n3").await;
+    cluster.at("n1").put("missed", &content(5001)).await.unwrap();
+    cluster.serve("n3", third, 0).await;
+    until_complete(&cluster).await;
+    let files = cluster.at("n3").files;
+    assert_eq!((files.own_status().chunks, files.walks()), (2, 0));
+    drop(files);
+
+    let third = cluster.stop_service("n3").await;
+    let mut segments = std::fs::read_dir(cluster.data("n3").join("chunks/segments")).unwrap();
+    let segment =
+        std::fs::File::options().write(true).open(segments.next().unwrap().unwrap().path());
+    segment.unwrap().set_len(5000).unwrap();
+    cluster.serve("n3", third, 0).await;
+    until_complete(&cluster).await;
+    assert_eq!(cluster.at("n3").files.own_status().replaced, 1);
+    cluster.stop().await;
+}
