@@ -5,10 +5,12 @@ docs/reference/figures/tables.md describes the method. The part `scale` needs ro
 """
 
 import argparse
+import asyncio
 import collections
 import concurrent.futures
 import contextlib
 import http.client
+import itertools
 import json
 import os
 import pathlib
@@ -30,6 +32,7 @@ from tests.harness.processes import started
 from tests.harness.run import Run, benchmark
 from tests.harness.s3 import AccessKey
 from tests.tables.client import Dynamo, dynamo, item
+from tests.tables.shards import create_apart
 
 TABLE, CLIENTS, KEYS, ANY_KEY = "synod-bench", 64, 10_000, AccessKey("any", "any")
 DYNALITE = pathlib.Path(sys.path[0], "tests/tables/programs/peers/dynalite.mjs")
@@ -132,9 +135,7 @@ def put(table: str, number: int) -> Any:
 
 def latency(run: Run, options: argparse.Namespace) -> Figures:
     with running(run) as cluster:
-        # Each new table goes to the group with the fewest.
-        for table in ("first", "second"):
-            dynamo(cluster).create(table, "id:S")
+        create_apart(cluster, "first", "second")
         alone = median(cluster, "PutItem", lambda it: put("first", it))
         both = median(cluster, "TransactWriteItems", lambda it: {
             "ClientRequestToken": str(time.monotonic_ns()),
@@ -151,6 +152,55 @@ def latency(run: Run, options: argparse.Namespace) -> Figures:
         yield "p99 during two moves, to before", p99[1] / p99[0]
         yield "the slowest put meanwhile, freezes included, ms", max(during)
         yield "items moved a second", 10 * KEYS * 2 / 3 / sum(during) * 1000
+
+
+async def repeat(client: Dynamo, operation: str, request: Callable[[], Any], end: float) -> int:
+    """Returns how many requests one client has made. It takes little CPU time, and nobody verifies its signature."""
+    reader, writer = await asyncio.open_connection(client.host, client.port)
+    done = 0
+    while time.monotonic() < end:
+        body = json.dumps(request())
+        writer.write(f"POST / HTTP/1.1\r\nHost: {client.host}\r\nX-Amz-Target: DynamoDB_20120810.{operation}\r\n"
+                     f"Content-Type: application/x-amz-json-1.0\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
+        head = (await reader.readuntil(b"\r\n\r\n")).lower()
+        text = await reader.readexactly(int(head.partition(b"content-length:")[2].split()[0]))
+        expect(head.startswith(b"http/1.1 200"), text.decode())
+        done += 1
+    writer.close()
+    return done
+
+
+def rates(cluster: Cluster, clients: list[tuple[str, Callable[[], Any]]], seconds: int) -> list[float]:
+    """The requests a second of each client. One that fails ends the run."""
+    async def run_all() -> list[int]:
+        end = time.monotonic() + seconds
+        nodes = itertools.cycle(cluster.members)
+        return await asyncio.gather(*(repeat(dynamo(cluster, next(nodes)), *client, end) for client in clients))
+
+    return [done / seconds for done in asyncio.run(run_all())]
+
+
+def hot(run: Run, options: argparse.Namespace) -> Figures:
+    def sale(table: str) -> Any:
+        return {"TableName": table, "Key": item(id="ticket"), "UpdateExpression": "ADD sold :one",
+                "ExpressionAttributeValues": {":one": {"N": "1"}}}
+
+    def buyer(products: str) -> tuple[str, Callable[[], Any]]:
+        def order() -> Any:
+            number = str(next(numbers))
+            writes = [{"Put": {"TableName": "orders", "Item": item(id=number)}}, {"Update": sale(products)}]
+            return {"ClientRequestToken": number, "TransactItems": writes}
+
+        return "TransactWriteItems", order
+
+    numbers = itertools.count()
+    with run.cluster(ports=("dynamodb",), user=None) as cluster:
+        create_apart(cluster, "orders", "far")
+        dynamo(cluster).create("near", "id:S")
+        one, two = (sum(rates(cluster, [buyer(it)] * CLIENTS, options.seconds)) for it in ("near", "far"))
+        yield from {"orders of one product a second, in one group": one, "in two groups, to that": two / one}.items()
+        both, *plain = rates(cluster, [buyer("far"), *[("UpdateItem", lambda: sale("far"))] * 16], options.seconds)
+        yield "one buyer over two groups, to one of 16 who update the product", both / statistics.mean(plain)
 
 
 def newest(run: Run, _: argparse.Namespace) -> Figures:
@@ -175,7 +225,7 @@ def newest(run: Run, _: argparse.Namespace) -> Figures:
 
 
 def scale(run: Run, options: argparse.Namespace) -> Figures:
-    rates = {}
+    per_second = {}
     for size in (3, 9):
         with contextlib.ExitStack() as stack:
             limits = [stack.enter_context(quota(f"table-{it}", 0.1)) for it in range(size)]
@@ -187,13 +237,13 @@ def scale(run: Run, options: argparse.Namespace) -> Figures:
             result = on_table(
                 run, cluster, "update", 3 * options.seconds, f"--clients={CLIENTS * size}", "--reuse-keys"
             )
-            rates[size] = result["per_second"]
-        yield f"PutItem a second, {size} nodes with a tenth of a core each", rates[size]
-    yield "nine nodes, to three", rates[9] / rates[3]
+            per_second[size] = result["per_second"]
+        yield f"PutItem a second, {size} nodes with a tenth of a core each", per_second[size]
+    yield "nine nodes, to three", per_second[9] / per_second[3]
 
 
 def main() -> None:
-    parts = {it.__name__: it for it in (throughput, latency, newest, scale)}
+    parts = {it.__name__: it for it in (throughput, latency, hot, newest, scale)}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.ArgumentDefaultsHelpFormatter)
     parser.add_argument("--parts", nargs="+", choices=parts, default=list(parts))
     parser.add_argument("--rounds", type=int, default=3, help="each on new clusters")

@@ -42,6 +42,8 @@ COMMANDS = {
     "sizing": "bench/sizing.py --directory=DIRECTORY keys:1000:256 objects:100:16384 partitions:50:100",
     "mixed": f"bench/mixed.py {SHORT} --seconds=3 --warm-up=10 --systems=synod,synced equal consumers full",
     "disks": "bench/disks.py --rounds=1 --seconds=1",
+    "large": "bench/large.py --items=20000 --objects=2000 --directory=DIRECTORY",
+    "hot-items": "bench/tables.py --parts hot --rounds=1 --seconds=1 --directory=DIRECTORY",
     "catch-up": "bench/catch_up.py --rounds=1 --puts=20000 --directory=DIRECTORY",
     "commits": "bench/commits.py --rounds=1 --requests=100 --outage=6 --directory=DIRECTORY",
     "feeds": "bench/feeds.py --rounds=1 --requests=20 --seconds=1 --directory=DIRECTORY",

@@ -6,7 +6,10 @@ from typing import Any
 
 from tests.harness.checks import eventually, expect, wait_for
 from tests.harness.cluster import Cluster
-from tests.tables.client import Item, item
+from tests.tables.client import Item, dynamo, item
+
+# So many small tables are created in one group.
+TABLES_TOGETHER_MAX = 64
 
 
 def padded(count: int, size: int = 4000, **attributes: str | int) -> list[Item]:
@@ -67,3 +70,15 @@ def await_no_findings(cluster: Cluster, *kinds: str) -> None:
         return bool(printed) and not any(it["kind"] in kinds for it in json.loads(printed)["findings"])
 
     wait_for(f"the findings {kinds} end", have_ended)
+
+
+def create_apart(cluster: Cluster, first: str, second: str) -> None:
+    """Creates a cluster's first tables, with the key `id`, in different groups. The next ones join the first."""
+    client = dynamo(cluster)
+    fillers = [f"filler-{number}" for number in range(1, TABLES_TOGETHER_MAX)]
+    for table in (first, *fillers, second):
+        client.create(table, "id:S")
+    for table in fillers[1:]:
+        client.call("DeleteTable", TableName=table)
+    groups = [describe(cluster, table)["shards"][0]["group"] for table in (first, second)]
+    expect(groups[0] != groups[1], f"{first} and {second} are in the group {groups[0]}")

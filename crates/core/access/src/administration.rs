@@ -53,7 +53,9 @@ pub trait Administration: Send + Sync + 'static {
     /// Creates the service group and the data groups that a service lacks, and waits until they run. It needs a majority of the members, and
     /// asks no other node if nothing is missing. Fails with [`crate::Refused::KeySpaces`] in addition to what any request may
     /// meet, but only as long as the cluster has no usable groups.
-    fn create_data_groups(&self, service: &'static Service) -> CallFuture<()>;
+    ///
+    /// Their number follows the members, unless `at_least` asks for more.
+    fn create_data_groups(&self, service: &'static Service, at_least: usize) -> CallFuture<()>;
 
     /// The leader and the hosts of a group, hosted here or not. What it learns from a host is reused for a moment. Fails with
     /// [`crate::Refused::UnknownGroup`] unless this node knows that the group runs.

@@ -472,7 +472,7 @@ impl Administration for MemoryBackend {
         answer(Err(NO_CLUSTER))
     }
 
-    fn create_data_groups(&self, _: &'static synod_catalog::Service) -> CallFuture<()> {
+    fn create_data_groups(&self, _: &'static synod_catalog::Service, _: usize) -> CallFuture<()> {
         answer(Err(NO_CLUSTER))
     }
 

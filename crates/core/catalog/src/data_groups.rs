@@ -12,8 +12,11 @@ use std::collections::BTreeSet;
 use synod_consensus::{GroupId, StoreId};
 use synod_mvcc::{Command, ReadError, Reader};
 
-/// The maximum number of data groups of a service. Each costs its hosts an engine, and heartbeats while it is idle.
+/// The maximum number of data groups that a service gets for its members. Each costs its hosts an engine, and heartbeats while it is idle.
 pub const DATA_GROUPS_MAX: usize = 16;
+
+/// The maximum number that it gets for the size of its data. A query of a global index may ask each.
+const GROWN_DATA_GROUPS_MAX: usize = 64;
 
 /// Finds the groups of streams. The core knows them because it paces them, and limits their disk space.
 #[derive(Debug)]
@@ -44,7 +47,7 @@ impl StreamGroups {
 }
 
 impl Service {
-    /// Decides on the data groups that the cluster lacks; `None` if it lacks none. `members` may have replicas, and `reachable`
+    /// Decides on the data groups that the cluster lacks for its members, or to have `at_least` so many; `None` if it lacks none. `members` may have replicas, and `reachable`
     /// are those of them that can be reached.
     ///
     /// A majority of its replicas suffices to found a group. It gets the others later.
@@ -56,9 +59,17 @@ impl Service {
         meta: &Reader,
         members: &BTreeSet<StoreId>,
         reachable: &BTreeSet<StoreId>,
+        at_least: usize,
     ) -> Result<Option<Result<Command, NoNewGroup>>, ReadError> {
         self.data_groups().map_or(Ok(None), |it| {
-            create_missing(it.prefix, self.existing_groups(meta)?.data, meta, members, reachable)
+            create_missing(
+                it.prefix,
+                self.existing_groups(meta)?.data,
+                meta,
+                members,
+                reachable,
+                at_least,
+            )
         })
     }
 }
@@ -69,10 +80,12 @@ fn create_missing(
     meta: &Reader,
     members: &BTreeSet<StoreId>,
     reachable: &BTreeSet<StoreId>,
+    at_least: usize,
 ) -> Result<Option<Result<Command, NoNewGroup>>, ReadError> {
     let mut records = GroupRecords::read(meta)?;
     let open = members.iter().filter(|store| records.places().is_open(**store)).count();
-    let wanted = if members.len() == 1 { 1 } else { open.clamp(REPLICAS, DATA_GROUPS_MAX) };
+    let for_members = if members.len() == 1 { 1 } else { open.clamp(REPLICAS, DATA_GROUPS_MAX) };
+    let wanted = for_members.max(at_least.min(GROWN_DATA_GROUPS_MAX));
     if data.len() >= wanted {
         return Ok(None);
     }
@@ -135,6 +148,7 @@ mod tests {
             &meta.reader(),
             &members(count),
             &members(reachable),
+            0,
         )
         .unwrap()
     }

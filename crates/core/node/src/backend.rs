@@ -248,11 +248,15 @@ impl Administration for NodeHandle {
         self.host().explained(in_task(self.clone().found_service_group(service)))
     }
 
-    fn create_data_groups(&self, service: &'static synod_catalog::Service) -> CallFuture<()> {
-        if self.has_all_groups(service) {
+    fn create_data_groups(
+        &self,
+        service: &'static synod_catalog::Service,
+        at_least: usize,
+    ) -> CallFuture<()> {
+        if self.has_all_groups(service, at_least) {
             return Box::pin(std::future::ready(Ok(())));
         }
-        self.host().explained(in_task(self.clone().found_data_groups(service)))
+        self.host().explained(in_task(self.clone().found_data_groups(service, at_least)))
     }
 
     fn route(&self, group: GroupId) -> CallFuture<GroupRoute> {

@@ -68,6 +68,7 @@ pub enum ClusterVersion {
     /// - Moves of keys with a stamp, the times of arrival of objects, and blobs that versions share.
     /// - The marks of consumer groups whose offsets never expire, and feeds that remove absent keys before a snapshot.
     /// - Several disks for the chunks of a member, and the requests about them over `Service::CHUNKS`.
+    /// - Turns on items, batches of transactions over several groups, and index entries with included attributes.
     V5 = 5,
 }
 

@@ -32,10 +32,10 @@ impl Administration for MemoryMember {
         })
     }
 
-    fn create_data_groups(&self, service: &'static Service) -> CallFuture<()> {
+    fn create_data_groups(&self, service: &'static Service, at_least: usize) -> CallFuture<()> {
         self.with_majority(move |state| {
             state.create_service_group(service);
-            state.create_data_groups(service);
+            state.create_data_groups(service, at_least);
             Ok(())
         })
     }

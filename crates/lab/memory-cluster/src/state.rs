@@ -162,10 +162,11 @@ impl State {
     }
 
     /// Founds the data groups that the service lacks.
-    pub(crate) fn create_data_groups(&mut self, service: &Service) {
+    pub(crate) fn create_data_groups(&mut self, service: &Service, at_least: usize) {
         let everyone = BTreeSet::from(MEMBERS);
-        if let Some(command) =
-            service.create_data_groups(&self.meta(), &everyone, &everyone).expect(READABLE)
+        if let Some(command) = service
+            .create_data_groups(&self.meta(), &everyone, &everyone, at_least)
+            .expect(READABLE)
         {
             self.found(&command.expect("there is room for the groups"));
         }

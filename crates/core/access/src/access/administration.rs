@@ -97,8 +97,9 @@ impl Access {
     pub async fn create_data_groups(
         &self,
         service: &'static synod_catalog::Service,
+        at_least: usize,
     ) -> Result<(), Failure> {
-        self.administration_for(&Need::Root)?.create_data_groups(service).await
+        self.administration_for(&Need::Root)?.create_data_groups(service, at_least).await
     }
 
     /// See [`Administration::route`].

@@ -17,9 +17,9 @@ const META: Context = Context::new(GroupId::META);
 /// How often a node tries to create the service group. A change of any group's record voids an attempt.
 const SERVICE_GROUP_ATTEMPTS_MAX: usize = 8;
 
-/// For each service, the last revision of group 0 that had all of its groups running.
+/// For each service, the last revision of group 0 that had all of its groups running, and how many were asked for.
 #[derive(Debug, Default)]
-pub(crate) struct CompleteServices(Mutex<BTreeMap<&'static str, Revision>>);
+pub(crate) struct CompleteServices(Mutex<BTreeMap<&'static str, (Revision, usize)>>);
 
 fn refused(reason: KeySpaceRefusal) -> Failure {
     Failure::Refused(Refused::KeySpaces(reason))
@@ -32,11 +32,14 @@ impl NodeHandle {
     }
 
     /// Whether the groups of a service run, and no other can be added now.
-    pub(crate) fn has_all_groups(&self, service: &Service) -> bool {
+    pub(crate) fn has_all_groups(&self, service: &Service, at_least: usize) -> bool {
         let meta = self.host().status().meta().reader();
         let complete =
             || self.shared.complete_services.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if complete().get(service.name) == Some(&meta.revision()) {
+        let is_known = |(revision, count): &(Revision, usize)| {
+            *revision == meta.revision() && *count >= at_least
+        };
+        if complete().get(service.name).is_some_and(is_known) {
             return true;
         }
         let (Ok(running), Ok((members, reachable))) =
@@ -47,22 +50,26 @@ impl NodeHandle {
         if !running.is_usable() || service.existing_groups(&meta) != Ok(running) {
             return false;
         }
-        let missing = service.create_data_groups(&meta, &members, &reachable);
+        let missing = service.create_data_groups(&meta, &members, &reachable, at_least);
         if matches!(missing, Ok(None)) {
-            complete().insert(service.name, meta.revision());
+            complete().insert(service.name, (meta.revision(), at_least));
         }
         matches!(missing, Ok(None | Some(Err(_))))
     }
 
     /// See [`synod_access::Administration::create_data_groups`].
-    pub(crate) async fn found_data_groups(self, service: &Service) -> Result<(), Failure> {
+    pub(crate) async fn found_data_groups(
+        self,
+        service: &Service,
+        at_least: usize,
+    ) -> Result<(), Failure> {
         if self.cluster_version().number() < service.cluster_version {
             return Err(refused(KeySpaceRefusal::OldClusterForStreams));
         }
         let running =
             || service.running_groups(&self.host().status().meta().reader()).map_err(unreadable);
         let before = running()?;
-        let founded = self.found_missing(service).await;
+        let founded = self.found_missing(service, at_least).await;
         let after = running()?;
         if !after.is_usable() {
             return founded.and(Err(refused(KeySpaceRefusal::NoGroup(NoNewGroup::MembersAway))));
@@ -73,13 +80,13 @@ impl NodeHandle {
         Ok(())
     }
 
-    async fn found_missing(&self, service: &Service) -> Result<(), Failure> {
+    async fn found_missing(&self, service: &Service, at_least: usize) -> Result<(), Failure> {
         for _ in 0..SERVICE_GROUP_ATTEMPTS_MAX {
             if self.begin_service_group(service.name).await? {
                 break;
             }
         }
-        self.begin_data_groups(service).await?;
+        self.begin_data_groups(service, at_least).await?;
         let meta = self.host().status().meta().reader();
         for group in service.existing_groups(&meta).map_err(unreadable)?.iter() {
             match self.await_founding(group).await {
@@ -91,12 +98,12 @@ impl NodeHandle {
         Ok(())
     }
 
-    async fn begin_data_groups(&self, service: &Service) -> Result<(), Failure> {
+    async fn begin_data_groups(&self, service: &Service, at_least: usize) -> Result<(), Failure> {
         loop {
             self.linearize(&META).await?;
             let (members, reachable) = self.candidates()?;
             let meta = self.host().status().meta().reader();
-            let missing = service.create_data_groups(&meta, &members, &reachable);
+            let missing = service.create_data_groups(&meta, &members, &reachable, at_least);
             let Some(command) = missing.map_err(unreadable)? else { return Ok(()) };
             let command = command.map_err(|reason| refused(KeySpaceRefusal::NoGroup(reason)))?;
             if self.host().change_meta(&command).await? {

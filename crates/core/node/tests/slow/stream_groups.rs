@@ -24,7 +24,7 @@ async fn create(node: &Node, data_groups: usize) -> ServiceGroups {
     let handle = node.handle();
     with_timeout(async {
         loop {
-            let created = handle.create_data_groups(&STREAMS).await;
+            let created = handle.create_data_groups(&STREAMS, 0).await;
             let groups = StreamGroups::read(&handle.reader(&META).unwrap()).unwrap();
             if created.is_ok() && groups.data.len() == data_groups {
                 return groups;

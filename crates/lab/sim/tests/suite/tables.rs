@@ -67,3 +67,8 @@ fn a_token_that_is_left_behind_is_caught() {
 fn an_unchecked_backfill_is_caught() {
     is_caught(TableFault::UncheckedBackfill, 1);
 }
+
+#[test]
+fn an_unconfirmed_cancellation_is_caught() {
+    is_caught(TableFault::UnconfirmedCancellation, 0);
+}

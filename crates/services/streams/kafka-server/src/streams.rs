@@ -146,7 +146,7 @@ impl Streams {
         if let Some(service) = known.service.filter(|_| known.is_usable() && is_published) {
             return Ok(service);
         }
-        self.0.meta.create_data_groups(&STREAMS).await?;
+        self.0.meta.create_data_groups(&STREAMS, 0).await?;
         let service =
             self.stream_groups()?.service.ok_or(Failure::Refused(Refused::UnknownGroup))?;
         let (members, deadline) =

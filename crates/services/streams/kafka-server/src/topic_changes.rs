@@ -148,7 +148,7 @@ impl Streams {
         user.require_all(&needs).await.map_err(failed)?;
         let user = user.in_group(self.begin().await.map_err(failed)?);
         // Members that were added get data groups of their own.
-        self.0.meta.create_data_groups(&synod_kafka_rules::STREAMS).await.map_err(failed)?;
+        self.0.meta.create_data_groups(&synod_kafka_rules::STREAMS, 0).await.map_err(failed)?;
         let groups = self.available_groups().await.map_err(failed)?;
         let _turn = self.0.changing.lock().await;
         let decide = |_: &Reader| {

@@ -95,7 +95,9 @@ impl From<TableError> for Error {
             Denied(_) => ("AccessDeniedException", Outcome::Refused),
             Cancelled(_) => ("ConditionalCheckFailedException", Outcome::Refused),
             TokenReused => ("IdempotentParameterMismatchException", Outcome::Refused),
-            Blocked(_) | Conflict | Deferred => ("TransactionConflictException", Outcome::Refused),
+            Blocked(_) | Conflict | Deferred | Unconfirmed => {
+                ("TransactionConflictException", Outcome::Refused)
+            }
             Overloaded => ("ThrottlingException", Outcome::Failed),
             DiskFull => ("LimitExceededException", Outcome::Failed),
             OldRights(_) | Misrouted | Frozen | Unavailable | Compacted => {

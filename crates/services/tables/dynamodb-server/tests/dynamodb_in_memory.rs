@@ -14,6 +14,7 @@ use synod_frontend::http::Services;
 use synod_memory::Pool;
 use synod_memory_cluster::MemoryCluster;
 use synod_table_rules::TABLES;
+use synod_table_rules::limits::TABLES_TOGETHER_MAX;
 use synod_table_server::{GROUP_BYTES_DEFAULT, Tables};
 use tokio::sync::watch;
 use tokio::time::sleep;
@@ -62,6 +63,10 @@ impl Fixture {
         let (tables, responses) = (all_tables.remove(2), pools.remove(2));
         let fixture = Self { cluster, services, tables, responses, _closer: closer };
         fixture.create_account(CHECKING, 100).await;
+        // Small tables share a group, up to a number.
+        for number in 1..TABLES_TOGETHER_MAX {
+            fixture.create_account(&format!("other-{number}"), 0).await;
+        }
         fixture.create_account(SAVINGS, 0).await;
         // All replicas learn that the tables were created.
         sleep(100 * MILLISECOND).await;

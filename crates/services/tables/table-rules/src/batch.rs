@@ -1,42 +1,52 @@
-//! Commits the transactions that wait for one group as one entry.
+//! Commits the transactions that wait for the same groups together: as one entry, or in one two-phase commit.
 
+use crate::commit::has_committed_before;
 use crate::draft::Draft;
-use crate::{Cluster, Error, Result, Session, Transaction, Written};
+use crate::{Cluster, Error, Result, Routed, Session, TableFault, Turns, Written};
 use std::sync::Arc;
 use synod_consensus::GroupId;
 use synod_mvcc::RightsCheck;
 
-/// An entry that is ready to be proposed.
+/// The result of each transaction of a batch.
+type Results = Vec<Result<Vec<Written>>>;
+
+/// A commit that is ready to be proposed.
 struct Decided {
-    draft: Draft,
+    /// One for each group.
+    drafts: Vec<Draft>,
     /// The oldest version of the rights that a transaction in it relies on.
     rights: u64,
-    /// The result of each transaction, if the entry commits.
-    results: Vec<Result<Vec<Written>>>,
+    /// They hold if it commits.
+    results: Results,
 }
 
-/// Applies transactions one after the other, on a host of their group. Returns a result for each.
+/// Applies transactions with the same groups one after the other, on a host of the first group. Returns a result for each.
 ///
-/// The entry depends on everything that was read, so it also confirms the results that write nothing.
-pub async fn commit_batch(
+/// The commit depends on everything that was read, so it also confirms the results that write nothing.
+pub async fn commit_batch(cluster: &dyn Cluster, batch: &[Arc<Routed>]) -> (Results, Turns) {
+    let groups = batch[0].groups();
+    assert!(batch.iter().all(|routed| routed.groups() == groups), "a batch has one set of groups");
+    let mut turns = Turns::default();
+    let committed = match groups {
+        [group] => commit_in_group(cluster, *group, batch).await,
+        // Boxed, so that the future of a batch in one group stays small.
+        _ => Box::pin(commit_in_groups(cluster, batch, &mut turns)).await,
+    };
+    let results = committed.unwrap_or_else(|error| vec![Err(error); batch.len()]);
+    assert_eq!(results.len(), batch.len(), "each transaction has a result");
+    (results, turns)
+}
+
+async fn commit_in_group(
     cluster: &dyn Cluster,
     group: GroupId,
-    batch: &[Arc<Transaction>],
-) -> Vec<Result<Vec<Written>>> {
-    let Decided { draft, rights, results } = match decide_confirmed(cluster, group, batch).await {
-        Ok(decided) => decided,
-        Err(error) => return vec![Err(error); batch.len()],
-    };
-    assert_eq!(results.len(), batch.len(), "each transaction has a result");
+    batch: &[Arc<Routed>],
+) -> Result<Results> {
+    let Decided { mut drafts, rights, results } = decide_confirmed(cluster, group, batch).await?;
     let session = Session { cluster, check: RightsCheck::at(rights) };
-    match session.with_injected_fault(draft).propose(session).await {
-        Ok(()) => results,
-        Err(error) => {
-            let is_shared = batch.len() > 1;
-            let fail = |result| Err(error_after_failed_entry(result, &error, is_shared));
-            results.iter().map(fail).collect()
-        }
-    }
+    let draft = drafts.pop().expect("the group has a draft");
+    let proposed = session.with_injected_fault(draft).propose(session).await;
+    Ok(results_after(&proposed, results, batch))
 }
 
 /// Decides on a batch so that stale state cannot give a wrong result. If there are writes, the preconditions of their entry ensure that.
@@ -44,50 +54,110 @@ pub async fn commit_batch(
 async fn decide_confirmed(
     cluster: &dyn Cluster,
     group: GroupId,
-    batch: &[Arc<Transaction>],
+    batch: &[Arc<Routed>],
 ) -> Result<Decided> {
-    let decided = decide(cluster, group, batch)?;
-    if !decided.draft.writes.is_empty() {
+    let on_local_state = || {
+        let state = cluster.state(group)?;
+        Ok::<_, Error>(decide(
+            cluster,
+            vec![Draft::on(group, &state)],
+            state.required_rights(),
+            batch,
+        ))
+    };
+    let decided = on_local_state()?;
+    if !decided.drafts[0].writes.is_empty() {
         return Ok(decided);
     }
     cluster.confirm(group).await?;
-    decide(cluster, group, batch)
+    on_local_state()
 }
 
-/// Evaluates the transactions in order on the local state. Each sees the writes of those before it.
-fn decide(cluster: &dyn Cluster, group: GroupId, batch: &[Arc<Transaction>]) -> Result<Decided> {
-    let state = cluster.state(group)?;
+async fn commit_in_groups(
+    cluster: &dyn Cluster,
+    batch: &[Arc<Routed>],
+    turns: &mut Turns,
+) -> Result<Results> {
+    let drafts = turns.take(cluster, batch).await?;
+    let required_rights = cluster.state(drafts[0].group)?.required_rights();
+    let Decided { drafts, rights, results } = decide(cluster, drafts, required_rights, batch);
+
+    let needs_commit = results.iter().flatten().any(|written| !has_committed_before(written));
+    if !needs_commit {
+        if cluster.injected_fault() == Some(TableFault::UnconfirmedCancellation) {
+            return Ok(results);
+        }
+        return Ok(results.into_iter().map(without_commit).collect());
+    }
+    let session = Session { cluster, check: RightsCheck::at(rights) };
+    let committed = session.commit(session.parts_of(drafts)).await;
+    Ok(results_after(&committed, results, batch))
+}
+
+/// The values were read at different moments, by leaders that have not confirmed that they lead.
+fn without_commit(result: Result<Vec<Written>>) -> Result<Vec<Written>> {
+    match result {
+        Err(Error::Cancelled(_)) => Err(Error::Unconfirmed),
+        result => result,
+    }
+}
+
+/// Evaluates the transactions in order. Each sees the writes of those before it.
+fn decide(
+    cluster: &dyn Cluster,
+    mut drafts: Vec<Draft>,
+    required_rights: u64,
+    batch: &[Arc<Routed>],
+) -> Decided {
     let now_ms = cluster.now_ms();
-    let mut draft = Draft::on(group, &state);
+    drafts.iter_mut().for_each(|draft| draft.adapt_to(cluster));
     let mut rights = u64::MAX;
     let mut results = Vec::new();
-    for transaction in batch {
-        let result = if transaction.rights < state.required_rights() {
-            Err(Error::OldRights(state.required_rights()))
-        } else if draft.is_full() {
+    for routed in batch {
+        let transaction = &routed.transaction;
+        let result = if transaction.rights < required_rights {
+            Err(Error::OldRights(required_rights))
+        } else if !results.is_empty() && !fits(routed, &drafts) {
             Err(Error::Deferred)
         } else {
             rights = rights.min(transaction.rights);
-            transaction.apply(std::slice::from_mut(&mut draft), |_| 0, now_ms)
+            transaction.apply(&mut drafts, |write| routed.position_of(write), now_ms)
         };
         results.push(result);
     }
-    Ok(Decided { draft, rights, results })
+    Decided { drafts, rights, results }
 }
 
-/// The error for one transaction of an entry whose proposal has failed with `error`. After [`Error::Conflict`], its host tries it again.
-fn error_after_failed_entry(
+/// Whether the drafts have room for a transaction, and all its values.
+fn fits(routed: &Routed, drafts: &[Draft]) -> bool {
+    !drafts.iter().any(Draft::is_full)
+        && routed.placed_keys().all(|(position, key)| drafts[position].can_read(key))
+}
+
+fn results_after(outcome: &Result<()>, results: Results, batch: &[Arc<Routed>]) -> Results {
+    let Err(error) = outcome else { return results };
+    let is_shared = batch.len() > 1;
+    let fail = |(decided, routed): (_, &Arc<Routed>)| {
+        Err(error_after_failed_commit(decided, routed, error, is_shared))
+    };
+    results.iter().zip(batch).map(fail).collect()
+}
+
+/// The error for one transaction of a commit that has failed with `error`. After [`Error::Conflict`], its host tries it again.
+fn error_after_failed_commit(
     decided: &Result<Vec<Written>>,
+    routed: &Routed,
     error: &Error,
     is_shared: bool,
 ) -> Error {
     if decided.is_err() {
-        // It has no write in the entry, but nothing has confirmed the state on which it failed.
+        // It has no write in the commit, but nothing has confirmed the state on which it failed.
         return Error::Conflict;
     }
     match error {
         // Another transaction may be the cause.
         Error::DiskFull | Error::Invalid(_) if is_shared => Error::Conflict,
+        Error::OldRights(required) if routed.transaction.rights >= *required => Error::Conflict,
         _ => error.clone(),
     }
 }

@@ -20,6 +20,8 @@ pub struct Builder {
     drained: Revision,
     /// Where the search for garbage goes on; `None` once it has ended.
     garbage: Option<Bytes>,
+    /// The revision of the group at which it last found nothing to do.
+    idle_at: Option<Revision>,
 }
 
 impl Builder {
@@ -29,16 +31,21 @@ impl Builder {
         session: Session<'_>,
         group: GroupId,
     ) -> Result<Vec<(String, Result<()>)>> {
-        let (tables, records): (Vec<_>, Vec<_>) = ownerships(&session.state(group)?, None)?
-            .into_iter()
-            .map(|it| (it.0.table, it.1))
-            .unzip();
+        let state = session.state(group)?;
+        let revision = state.revision();
+        if self.idle_at == Some(revision) {
+            return Ok(Vec::new());
+        }
+        let (tables, records): (Vec<_>, Vec<_>) =
+            ownerships(&state, None)?.into_iter().map(|it| (it.0.table, it.1)).unzip();
+        drop(state);
         if records != self.records || self.drained == Revision(0) {
             session.drain(group).await?;
             *self = Self {
                 records,
                 drained: session.state(group)?.revision(),
                 garbage: Some(Bytes::from_static(&[ITEM])),
+                idle_at: None,
             };
         }
         let mut results = Vec::new();
@@ -60,12 +67,14 @@ impl Builder {
                 results.push((String::new(), draft.propose(session).await));
             }
         }
+        self.idle_at = results.is_empty().then_some(revision);
         Ok(results)
     }
 
     /// Searches for garbage again. A table may have come and gone between two steps.
     pub fn look_again(&mut self) {
         self.drained = Revision(0);
+        self.idle_at = None;
     }
 
     async fn backfill(
@@ -77,6 +86,7 @@ impl Builder {
     ) -> Result<()> {
         let (state, record) = (session.state(group)?, layout::key(BACKFILL, table.id));
         let mut draft = Draft::on(group, &state);
+        draft.adapt_to(session.cluster);
         if draft.ownership(table.id)?.table != *table {
             return Err(Error::Conflict);
         }
@@ -104,8 +114,9 @@ impl Builder {
             session.offload(move || first_keys(&state, from.max(keys.start)..keys.end)).await?;
         // Later writes have made their own entries, so a hot item fails at most one step.
         for item in items.into_iter().filter(|it| it.mod_revision <= self.drained) {
-            if let Some(entry) = index.entry(&item.key, &Item::decode(item.value.clone())?) {
-                draft.set(entry, Some(Bytes::new()));
+            let decoded = Item::decode(item.value.clone())?;
+            if let Some(entry) = index.entry(&item.key, &decoded) {
+                draft.set_entry(entry, index, &decoded);
                 draft.reads.extend(
                     (!session.has(TableFault::UncheckedBackfill))
                         .then(|| (item.key.clone(), Some(item.into()))),

@@ -2,9 +2,9 @@
 
 use crate::draft::{stored, unchanged};
 use crate::layout::{self, BACKFILL, OWNERSHIP, PROGRESS};
-use crate::limits::TABLES_MAX;
+use crate::limits::{TABLES_MAX, TABLES_TOGETHER_MAX};
 use crate::table::Ownership;
-use crate::{Error, Hashes, Result, Session, Shard, Table};
+use crate::{Error, Hashes, Result, Session, Shard, Survey, Table};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -110,8 +110,26 @@ impl Session<'_> {
         self.retry(|| async move { self.refresh().await.and_then(|()| self.entry(name)) }).await
     }
 
-    /// Creates a table in the one of these groups that has the fewest.
-    pub async fn create(self, table: &Table, settings: &Bytes, pool: &[GroupId]) -> Result<Entry> {
+    /// The one of these groups for a new table: where other small tables are, or else where the fewest are.
+    pub async fn group_for_new_table(self, pool: &[GroupId], group_bytes: u64) -> Result<GroupId> {
+        self.refresh().await?;
+        let entries = self.entries()?;
+        let tables_in =
+            |group| entries.iter().filter(|it| it.table.hashes_in(group).next().is_some()).count();
+        let mut ranked: Vec<_> = pool.iter().map(|group| (tables_in(*group), *group)).collect();
+        ranked.sort_unstable();
+        let with_room =
+            ranked.iter().rev().filter(|(tables, _)| (1..TABLES_TOGETHER_MAX).contains(tables));
+        for &(_, group) in with_room {
+            if Survey::bytes_of(self, group).await.is_some_and(|bytes| bytes < group_bytes) {
+                return Ok(group);
+            }
+        }
+        ranked.first().map(|(_, group)| *group).ok_or(Error::Unavailable)
+    }
+
+    /// Creates a table in a group.
+    pub async fn create(self, table: &Table, settings: &Bytes, group: GroupId) -> Result<Entry> {
         let (id, created_ms) = (self.cluster.draw(), self.cluster.now_ms());
         self.settle(&table.name, |found| {
             if found.is_ok() {
@@ -123,13 +141,7 @@ impl Session<'_> {
                     "A cluster has at most {TABLES_MAX} tables: delete one first"
                 )));
             }
-            let load = |group: &&GroupId| {
-                others.iter().filter(|it| it.table.hashes_in(**group).next().is_some()).count()
-            };
-            let shards = vec![Shard {
-                hashes: Hashes::ALL,
-                group: *pool.iter().min_by_key(load).ok_or(Error::Unavailable)?,
-            }];
+            let shards = vec![Shard { hashes: Hashes::ALL, group }];
             Ok(Some(Entry {
                 table: Table {
                     id,

@@ -1,7 +1,7 @@
 //! What the procedures need from their node, and the retries that hold a request through elections and moves.
 
 use crate::limits::{BACKOFF_MAX, BACKOFF_MIN, REQUEST_TIMEOUT};
-use crate::{Error, Request, Result, Transaction, Written};
+use crate::{Error, Request, Result, Routed, Written};
 use bytes::Bytes;
 use futures::channel::oneshot;
 use futures::future::{BoxFuture, try_join_all};
@@ -21,6 +21,9 @@ pub trait Cluster: Send + Sync {
 
     /// The catalog and the table groups, as far as this node knows them.
     fn groups(&self) -> Result<Arc<ServiceGroups>>;
+
+    /// Whether the cluster has version 5, as far as this node knows.
+    fn has_version_5(&self) -> bool;
 
     /// The monotonic time.
     fn elapsed(&self) -> Duration;
@@ -62,12 +65,13 @@ pub trait Cluster: Send + Sync {
     fn ask(&self, group: GroupId, rights: u64, request: Request) -> BoxFuture<'_, Result<Bytes>>;
 
     /// Passes a transaction to [`commit_batch`](crate::commit_batch), together with others unless it `is_alone`.
-    fn enqueue(
-        &self,
-        group: GroupId,
-        transaction: Arc<Transaction>,
-        is_alone: bool,
-    ) -> BoxFuture<'_, Result<Vec<Written>>>;
+    fn enqueue(&self, routed: Arc<Routed>, is_alone: bool) -> BoxFuture<'_, Result<Vec<Written>>>;
+
+    /// Waits behind the queued writes of these items, and holds later ones back until the turn ends or expires.
+    fn take_turn(&self, group: GroupId, id: u64, items: Vec<Bytes>) -> BoxFuture<'_, Result<()>>;
+
+    /// Ends a turn, once its items have no intents.
+    fn end_turn(&self, group: GroupId, id: u64) -> BoxFuture<'_, ()>;
 
     /// Only the simulator has one.
     fn injected_fault(&self) -> Option<TableFault> {
@@ -88,6 +92,8 @@ pub enum TableFault {
     TokenLeftBehind,
     /// A backfill does not depend on the items that it has read.
     UncheckedBackfill,
+    /// A transaction over several groups is cancelled by values that nothing has confirmed.
+    UnconfirmedCancellation,
 }
 
 /// The tables, for one authorized request or for the node itself.

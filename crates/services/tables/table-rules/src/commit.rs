@@ -5,10 +5,12 @@
 //! | its items are in | who evaluates it | how it commits |
 //! |---|---|---|
 //! | one group | that group's leader, in `batch.rs` | as one entry, which it may share with other transactions |
-//! | several groups | this node, on values that it fetches | each group prepares its part, and then one entry in group 1 decides |
+//! | several groups | the leader of the first, on values that it reads in its turn (`turns.rs`) | each group prepares its part, and then one entry in group 1 decides. It may share those, too |
 //!
-//! On both, [`Transaction::apply`] evaluates it, and everything that it has read becomes a precondition. So no lock is held while it is
-//! evaluated: if an item or its owner has changed meanwhile, the commit is refused, and [`Session::retry`] begins again.
+//! Below cluster version 5, this node evaluates a transaction over several groups, and takes no turns.
+//!
+//! [`Transaction::apply`] evaluates it, and everything that it has read becomes a precondition. So no result depends on a turn or a
+//! lock: if an item or its owner has changed meanwhile, the commit is refused, and [`Session::retry`] begins again.
 //! The client's condition is evaluated only here. Groups compare revisions, and `Part::conditions` stays empty.
 
 use crate::draft::{Draft, stored, unchanged};
@@ -102,7 +104,26 @@ impl Session<'_> {
             return self.ask(first_group, Request::Write(transaction)).await;
         }
         // Boxed, so that the future of a write to one group stays small.
-        Box::pin(self.write_in_groups(&located, &transaction)).await
+        if self.cluster.has_version_5() {
+            Box::pin(self.write_at_first_group(&located, transaction)).await
+        } else {
+            Box::pin(self.write_in_groups(&located, &transaction)).await
+        }
+    }
+
+    /// Has the leader of the group with the lowest id commit a transaction over several groups.
+    async fn write_at_first_group(
+        self,
+        located: &Located,
+        transaction: Transaction,
+    ) -> Result<Vec<Written>> {
+        let items = &located.keys[..transaction.writes.len()];
+        let owners: Vec<u64> = items.iter().map(|(group, _)| group.0).collect();
+        let first = GroupId(*owners.iter().min().expect("it has items in several groups"));
+        match self.ask(first, Request::WriteAcross(transaction.clone(), owners)).await {
+            Err(Error::Unconfirmed) => self.confirm_cancellation(located, &transaction).await,
+            result => result,
+        }
     }
 
     /// Refuses a token that was used for a transaction with another first item, whose record is therefore in another group.
@@ -167,10 +188,11 @@ impl Session<'_> {
         drafts: &mut [Draft],
     ) -> Result<Vec<Written>> {
         let positions = located.draft_positions(drafts);
+        drafts.iter_mut().for_each(|draft| draft.adapt_to(self.cluster));
         transaction.apply(drafts, |write| positions[write], self.cluster.now_ms())
     }
 
-    fn parts_of(self, drafts: Vec<Draft>) -> BTreeMap<GroupId, Part> {
+    pub(crate) fn parts_of(self, drafts: Vec<Draft>) -> BTreeMap<GroupId, Part> {
         let part_of = |draft: Draft| (draft.group, self.with_injected_fault(draft).into_part());
         drafts.into_iter().map(part_of).collect()
     }
@@ -232,6 +254,6 @@ fn first_failed_condition(reasons: Vec<Option<Reason>>) -> Result<Option<usize>>
 }
 
 /// Whether an evaluation has found the transaction's token. It then returns no result, and otherwise one for each write.
-fn has_committed_before(written: &[Written]) -> bool {
+pub(crate) fn has_committed_before(written: &[Written]) -> bool {
     written.is_empty()
 }

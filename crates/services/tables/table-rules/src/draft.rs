@@ -3,7 +3,7 @@
 use crate::layout::{self, ITEM, OWNERSHIP, TOKEN};
 use crate::limits::{ENTRY_BYTES_MAX, STEP_BYTES_MAX, STEP_KEYS_MAX};
 use crate::table::Ownership;
-use crate::{Error, Result, Session, Table, TableFault};
+use crate::{Cluster, Error, Index, Result, Session, Table, TableFault};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -105,6 +105,8 @@ pub(crate) struct Draft {
     /// 2. Another client creates the item. The first client retries, perhaps on another node, and its transaction is cancelled.
     /// 3. The item is deleted. The delayed entry arrives, and must not commit.
     pub(crate) is_strict: bool,
+    /// Whether index entries may hold the attributes that they include. An older release would not keep them current.
+    stores_included: bool,
 }
 
 impl Draft {
@@ -131,7 +133,24 @@ impl Draft {
             ownerships: BTreeMap::new(),
             bytes: 0,
             is_strict: false,
+            stores_included: false,
         }
+    }
+
+    /// Lets it use what the cluster's version allows.
+    pub(crate) fn adapt_to(&mut self, cluster: &dyn Cluster) {
+        self.stores_included = cluster.has_version_5();
+    }
+
+    /// Whether it has the value of a key, or can read it.
+    pub(crate) fn can_read(&self, key: &Bytes) -> bool {
+        self.state.is_some() || self.reads.contains_key(key)
+    }
+
+    /// Writes the entry of an item in an index of its table.
+    pub(crate) fn set_entry(&mut self, entry: Bytes, index: &Index, item: &Item) {
+        let value = if self.stores_included { index.entry_value(item) } else { Bytes::new() };
+        self.set(entry, Some(value));
     }
 
     pub(crate) fn is_full(&self) -> bool {
@@ -241,14 +260,17 @@ impl Draft {
             let old_entry = old.and_then(|item| index.entry(key, item));
             let new_entry = new.and_then(|item| index.entry(key, item));
             // In a backfill, even an unchanged entry may be missing, and the backfill skips the items that were written after it began.
-            if old_entry == new_entry && index.backfilling.is_empty() {
+            if old_entry == new_entry
+                && index.backfilling.is_empty()
+                && index.includes_the_same(old, new)
+            {
                 continue;
             }
             if let Some(entry) = old_entry {
                 self.set(entry, None);
             }
-            if let Some(entry) = new_entry {
-                self.set(entry, Some(Bytes::new()));
+            if let Some((entry, item)) = new_entry.zip(new) {
+                self.set_entry(entry, index, item);
             }
         }
     }

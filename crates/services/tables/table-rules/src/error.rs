@@ -51,11 +51,13 @@ pub enum Error {
     Unknown,
     /// Stored data cannot be read.
     Fatal(String),
+    /// A host has found a reason to cancel a transaction over several groups, in values that may be stale.
+    Unconfirmed,
 }
 
 variants!(Error: 1 Invalid(text), 2 NotFound(text), 3 InUse(text), 4 Limit(text), 5 Denied(text), 6 Cancelled(reasons), 7 TokenReused,
     8 OldRights(version), 9 Misrouted, 10 Frozen, 11 Blocked(key), 12 Conflict, 13 Deferred, 14 Unavailable, 15 Overloaded, 16 DiskFull,
-    17 Compacted, 18 Unknown, 19 Fatal(text));
+    17 Compacted, 18 Unknown, 19 Fatal(text), 20 Unconfirmed);
 
 /// Why one write cannot be made.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -106,7 +108,7 @@ impl fmt::Display for Error {
             Self::Invalid(text) | Self::NotFound(text) | Self::InUse(text) | Self::Limit(text) | Self::Denied(text) | Self::Fatal(text) => text,
             Self::Cancelled(_) => "The conditional request failed",
             Self::TokenReused => "The ClientRequestToken was used for a transaction with other contents in the last ten minutes",
-            Self::Blocked(_) | Self::Conflict | Self::Deferred => "Other requests keep changing the same items or table. Nothing was written: try again",
+            Self::Blocked(_) | Self::Conflict | Self::Deferred | Self::Unconfirmed => "Other requests keep changing the same items or table. Nothing was written: try again",
             Self::OldRights(_) | Self::Misrouted | Self::Frozen | Self::Unavailable => {
                 "A group that the request needs does not respond. Nothing was written: try again, and see `synod cluster health`"
             }

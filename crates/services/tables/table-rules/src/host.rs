@@ -1,8 +1,10 @@
 //! The requests that a host of a table group serves, for its own node and for others.
 
 use crate::draft::{Stored, stored};
+use crate::layout::ITEM;
 use crate::moves::{self, Progress};
-use crate::{Error, Result, RowRange, Session, Transaction, Written, survey};
+use crate::rows::Projects;
+use crate::{Error, Result, Routed, RowRange, Session, Transaction, Written, survey};
 use bytes::Bytes;
 use std::sync::Arc;
 use synod_consensus::GroupId;
@@ -34,25 +36,58 @@ pub enum Request {
     Export(u64, Progress),
     /// Stop the writes to what the table with this id and version moves.
     Freeze(u64, u64),
+    /// Commit a transaction over several groups, of which this one has the lowest id. The list has the group of each write.
+    WriteAcross(Transaction, Vec<u64>),
+    /// Take a turn with this id on the items among these keys, and read all keys as [`Request::Peek`] does.
+    TakeTurn(u64, Vec<Bytes>),
+    /// End the turn with this id.
+    EndTurn(u64),
+    /// Like [`Request::Rows`], but a local index, too, returns only what it projects.
+    ProjectedRows(RowRange),
 }
 
-variants!(Request: 1 Write(transaction), 2 Get(keys), 3 Peek(keys), 4 Rows(range), 5 Measure(table), 6 Export(table, progress), 7 Freeze(table, version));
+variants!(Request: 1 Write(transaction), 2 Get(keys), 3 Peek(keys), 4 Rows(range), 5 Measure(table), 6 Export(table, progress), 7 Freeze(table, version),
+    8 WriteAcross(transaction, owners), 9 TakeTurn(id, keys), 10 EndTurn(id), 11 ProjectedRows(range));
 
 impl Request {
     /// Whether the host must [confirm](crate::Cluster::confirm) its state before it serves the request.
     #[must_use]
     pub fn needs_confirmation(&self) -> bool {
-        !matches!(self, Self::Write(_) | Self::Peek(_))
+        !self.writes_items()
+            && !matches!(self, Self::Peek(_) | Self::TakeTurn(..) | Self::EndTurn(_))
+    }
+
+    /// Whether it has the writes of a client, and so must not be sent again.
+    #[must_use]
+    pub fn writes_items(&self) -> bool {
+        matches!(self, Self::Write(_) | Self::WriteAcross(..))
     }
 }
 
 /// Carries a request out, and returns the encoded response.
 pub async fn serve(session: Session<'_>, group: GroupId, request: Request) -> Result<Bytes> {
     Ok(match request {
-        Request::Write(transaction) => write(session, group, Arc::new(transaction)).await?.encode(),
+        Request::Write(transaction) => {
+            write(session, Routed::within(group, transaction)).await?.encode()
+        }
+        Request::WriteAcross(transaction, owners) => {
+            Box::pin(write(session, Routed::across(&owners, transaction)?)).await?.encode()
+        }
+        Request::TakeTurn(id, keys) => {
+            Box::pin(get_in_turn(session, group, id, &keys)).await?.encode()
+        }
+        Request::EndTurn(id) => {
+            session.cluster.end_turn(group, id).await;
+            Bytes::new()
+        }
         Request::Get(keys) | Request::Peek(keys) => get(session, group, &keys).await?.encode(),
         // The futures of the rare requests would make that of every write larger.
-        Request::Rows(range) => Box::pin(range.serve(session, group)).await?.encode(),
+        Request::Rows(range) => {
+            Box::pin(range.serve(session, group, Projects::Global)).await?.encode()
+        }
+        Request::ProjectedRows(range) => {
+            Box::pin(range.serve(session, group, Projects::All)).await?.encode()
+        }
         Request::Measure(table) => Box::pin(survey::measure(session, group, table)).await?.encode(),
         Request::Export(table, progress) => {
             Box::pin(moves::export(session, group, table, progress)).await?.encode()
@@ -63,15 +98,13 @@ pub async fn serve(session: Session<'_>, group: GroupId, request: Request) -> Re
     })
 }
 
-/// Commits a transaction whose items are all in this group, through the node's queue. It retries conflicts at once.
-async fn write(
-    session: Session<'_>,
-    group: GroupId,
-    transaction: Arc<Transaction>,
-) -> Result<Vec<Written>> {
+/// Commits a transaction through the node's queue. It retries conflicts at once.
+async fn write(session: Session<'_>, routed: Routed) -> Result<Vec<Written>> {
+    let group = routed.groups()[0];
+    let routed = Arc::new(routed);
     for failed_tries in 0..TRIES_MAX {
         let is_alone = failed_tries >= SHARED_TRIES_MAX;
-        match session.cluster.enqueue(group, Arc::clone(&transaction), is_alone).await {
+        match session.cluster.enqueue(Arc::clone(&routed), is_alone).await {
             // A commit over several groups holds one of its items. Wait until that has ended.
             Err(Error::Blocked(key)) => {
                 let owner = session.state(group)?.intent(&key)?.map(|intent| intent.transaction);
@@ -107,6 +140,17 @@ pub(crate) fn writers_of(
 
 /// The revision of a state, and the values of as many of the keys as fit into a response.
 pub(crate) type Values = (i64, Vec<Option<Stored>>);
+
+async fn get_in_turn(
+    session: Session<'_>,
+    group: GroupId,
+    id: u64,
+    keys: &[Bytes],
+) -> Result<Values> {
+    let items = keys.iter().filter(|key| key.first() == Some(&ITEM)).cloned().collect();
+    session.cluster.take_turn(group, id, items).await?;
+    get(session, group, keys).await
+}
 
 /// Reads keys, after the prepared transactions that write them have ended. It does not wait for those that are prepared later: none of
 /// them was acknowledged before this request.

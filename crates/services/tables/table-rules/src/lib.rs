@@ -5,7 +5,7 @@
 //! | Runs on | Code |
 //! |---|---|
 //! | the node of a client | [`Session`]: `catalog.rs`, `items.rs`, `query.rs`, and `commit.rs`, where the path of a write begins |
-//! | a host of a table group | [`serve`], [`commit_batch`] |
+//! | a host of a table group | [`serve`], [`commit_batch`], with `turns.rs` |
 //! | the leader of a table group | [`Sweeper`], [`Builder`], with `moves.rs` |
 //! | the leader of the catalog | [`Survey`] |
 //!
@@ -34,6 +34,7 @@ mod located;
 mod moves;
 mod query;
 pub mod restore;
+mod routed;
 mod rows;
 mod schema;
 mod survey;
@@ -43,6 +44,7 @@ mod table;
 mod tests;
 mod token;
 mod transaction;
+mod turns;
 mod write;
 
 pub use batch::commit_batch;
@@ -54,10 +56,12 @@ pub use host::{Request, serve};
 pub use items::ItemKey;
 pub use located::Located;
 pub use query::{Page, Query, Select, Selection};
+pub use routed::Routed;
 pub use rows::{RowRange, Rows};
 pub use schema::{Attribute, Index, IndexKind, KeySchema, check_name};
 pub use survey::{Size, Survey};
 pub use sweeper::Sweeper;
 pub use table::{Hashes, Move, Shard, Table};
 pub use transaction::Transaction;
+pub use turns::Turns;
 pub use write::{Action, Change, ItemWrite, Written, version_of};

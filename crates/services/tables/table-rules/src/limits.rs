@@ -20,6 +20,16 @@ pub const GLOBAL_INDEXES_MAX: usize = 20;
 /// The attributes that the indexes of a table include by name, as in DynamoDB.
 pub const INCLUDED_ATTRIBUTES_MAX: usize = 100;
 
+/// The size of those that an index entry holds. All indexes of a transaction's items together then add at most 2 MiB to its commit.
+pub const INCLUDED_BYTES_MAX: usize = 1 << 10;
+
+/// So many tables are created in one group, while that is small, so that their transactions have one phase.
+pub const TABLES_TOGETHER_MAX: usize = 64;
+
+/// The cluster gets another table group once each has so many times the size at which tables are spread: 20 GiB by default. A member
+/// copies such a replica in minutes.
+pub const GROUP_SIZE_FACTOR: u64 = 80;
+
 /// The items of a transaction, as in DynamoDB.
 pub const TRANSACTION_ITEMS_MAX: usize = 100;
 

@@ -140,6 +140,12 @@ impl<'a> Plan<'a> {
         }
     }
 
+    /// Whether neither the result nor the filter needs other attributes than the index projects.
+    fn needs_only_projection(&self) -> bool {
+        let reads_more = |filter: &Condition| filter.reads(&|name| !self.is_projected(name));
+        !self.needs_more() && !self.query.filter.as_ref().is_some_and(reads_more)
+    }
+
     /// Its `hashes` are those that the items can have.
     fn range(&self) -> Result<RowRange, Invalid> {
         let (Query { selection, filter, after, limit, is_descending, .. }, id) =
@@ -251,9 +257,10 @@ impl<'a> Plan<'a> {
             }
         }
         let bytes_max = range.bytes_max / groups.len();
+        let is_projected = self.needs_only_projection() && session.cluster.has_version_5();
+        let request = if is_projected { Request::ProjectedRows } else { Request::Rows };
         let ask = |(group, hashes)| {
-            session
-                .ask::<Rows>(group, Request::Rows(RowRange { hashes, bytes_max, ..range.clone() }))
+            session.ask::<Rows>(group, request(RowRange { hashes, bytes_max, ..range.clone() }))
         };
         let parts = try_join_all(groups.into_iter().map(ask)).await?;
         let order = |one: &Bytes, other: &Bytes| {

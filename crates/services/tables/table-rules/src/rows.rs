@@ -28,6 +28,14 @@ pub struct RowRange {
 
 fields!(RowRange: start, end, hashes, is_descending, limit, bytes_max, revision);
 
+/// Which indexes return only the attributes that they project.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Projects {
+    /// The query of a local index may need the others.
+    Global,
+    All,
+}
+
 /// The beginning of a [`RowRange`].
 #[derive(Clone, Debug, Default)]
 pub struct Rows {
@@ -91,14 +99,19 @@ impl RowRange {
     }
 
     /// Waits only for the intents on what the first state shows: no later transaction was acknowledged before the request.
-    pub(crate) async fn serve(mut self, session: Session<'_>, group: GroupId) -> Result<Rows> {
+    pub(crate) async fn serve(
+        mut self,
+        session: Session<'_>,
+        group: GroupId,
+        projects: Projects,
+    ) -> Result<Rows> {
         let record = layout::key(OWNERSHIP, layout::table_of(&self.start));
         let owners = writers_of(&session.state(group)?, [record].into_iter())?;
         session.resolve_all(group, owners).await?;
         let state = session.state(group)?;
         let (first, owners, read) = session
             .offload(move || {
-                let first = self.read(&state, group)?;
+                let first = self.read(&state, group, projects)?;
                 first.last.iter().for_each(|last| self.end_with(last));
                 self.writers(&state, &first).map(|owners| (first, owners, self))
             })
@@ -108,7 +121,7 @@ impl RowRange {
         }
         session.resolve_all(group, owners).await?;
         let state = session.state(group)?;
-        let second = session.offload(move || read.read(&state, group)).await?;
+        let second = session.offload(move || read.read(&state, group, projects)).await?;
         Ok(Rows { rows: second.rows, last: second.last.or(first.last) })
     }
 
@@ -142,7 +155,7 @@ impl RowRange {
     fn item_at(
         &self,
         state: &Reader,
-        table: Option<&Table>,
+        projection: Option<(&Table, &Index, &[String])>,
         found: &KeyValue,
     ) -> Result<Option<Bytes>> {
         if !self.is_of_index() {
@@ -159,11 +172,19 @@ impl RowRange {
             )
         };
         let item = || Ok::<_, Error>(stored(state, &key)?.ok_or_else(missing)?.value);
-        let Some((table, index, included)) = table.and_then(|table| self.projection(table)) else {
+        let Some((table, index, included)) = projection else {
             return item().map(Some);
         };
+        let keys = || index.keys_in(&found.key, &table.key).ok_or_else(missing);
         let projected = if included.is_empty() {
-            index.keys_in(&found.key, &table.key).ok_or_else(missing)?
+            keys()?
+        } else if !found.value.is_empty() {
+            let (keys, stored) = (keys()?, Item::decode(found.value.clone())?);
+            let others = stored.iter().filter(|(name, _)| keys.get(name).is_none());
+            keys.iter()
+                .chain(others)
+                .map(|(name, value)| (name.to_owned(), value.clone()))
+                .collect()
         } else {
             let is_projected = |name: &str| {
                 table.key.has(name) || index.key.has(name) || included.iter().any(|it| it == name)
@@ -173,24 +194,30 @@ impl RowRange {
         Ok(Some(projected.encode()))
     }
 
-    /// The index of the range, and what it includes, if its queries can use only some attributes. Those of a local index can use all.
-    fn projection<'a>(&self, table: &'a Table) -> Option<(&'a Table, &'a Index, &'a [String])> {
+    /// The index of the range, and what it includes, if only some attributes are to be returned.
+    fn projection<'a>(
+        &self,
+        table: &'a Table,
+        projects: Projects,
+    ) -> Option<(&'a Table, &'a Index, &'a [String])> {
         let index = table.indexes.iter().find(|it| it.id == layout::hash_of(&self.start))?;
-        let included = index.included.as_deref().filter(|_| index.kind == IndexKind::Global)?;
+        let is_projected = projects == Projects::All || index.kind == IndexKind::Global;
+        let included = index.included.as_deref().filter(|_| is_projected)?;
         Some((table, index, included))
     }
 
-    fn read(&self, state: &Reader, group: GroupId) -> Result<Rows> {
+    fn read(&self, state: &Reader, group: GroupId, projects: Projects) -> Result<Rows> {
         let table = self.revision.is_none().then(|| self.owned_table(state, group)).transpose()?;
+        let indexed = table.as_ref().filter(|_| self.is_of_index());
+        let projection = indexed.and_then(|table| self.projection(table, projects));
         let (mut read, mut visited, mut bytes, mut failure) = (Rows::default(), 0, 0, None);
         state.walk(
             self.start.clone()..self.end.clone(),
             self.revision.map_or(state.revision(), Revision),
             self.is_descending,
             &mut |found| {
-                if let Ok(Some(item)) = self
-                    .item_at(state, table.as_ref(), found)
-                    .map_err(|error| failure = Some(error))
+                if let Ok(Some(item)) =
+                    self.item_at(state, projection, found).map_err(|error| failure = Some(error))
                 {
                     bytes += found.key.len() + item.len();
                     read.rows.push((found.key.clone(), item));

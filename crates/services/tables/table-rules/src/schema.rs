@@ -1,8 +1,9 @@
 //! The keys and indexes of a table.
 
 use crate::layout::{self, PREFIX_BYTES};
-use crate::limits::{KEY_BYTES_MAX, NAME_BYTES_MAX};
+use crate::limits::{INCLUDED_BYTES_MAX, KEY_BYTES_MAX, NAME_BYTES_MAX};
 use bytes::Bytes;
+use synod_items::codec::Field;
 use synod_items::{Invalid, Item, Scalar, Value, ensure, fields, invalid, variants};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -136,6 +137,22 @@ impl Index {
         entry.extend(own);
         entry.extend(u16::try_from(own.len()).ok()?.to_be_bytes());
         Some(entry.into())
+    }
+
+    /// The attributes of an item that this index includes by name. Empty if it includes none, or if they are too large: a query then
+    /// reads the item.
+    pub(crate) fn entry_value(&self, item: &Item) -> Bytes {
+        let Some(included) = self.included.as_ref().filter(|names| !names.is_empty()) else {
+            return Bytes::new();
+        };
+        let attributes = item.only(|name| included.iter().any(|it| it == name));
+        if attributes.size() > INCLUDED_BYTES_MAX { Bytes::new() } else { attributes.encode() }
+    }
+
+    /// Whether a write leaves the [value](Self::entry_value) of an entry as it is.
+    pub(crate) fn includes_the_same(&self, old: Option<&Item>, new: Option<&Item>) -> bool {
+        let Some((old, new)) = old.zip(new) else { return true };
+        self.included.iter().flatten().all(|name| old.get(name) == new.get(name))
     }
 
     /// The attributes that an entry has in its key: those of this index's key, and of the table's. `None` if it is damaged.

@@ -2,7 +2,7 @@
 
 use crate::draft::{ownerships, unchanged};
 use crate::layout::{self, OWNERSHIP};
-use crate::limits::{MOVES_MAX, STEP_BYTES_MAX};
+use crate::limits::{GROUP_SIZE_FACTOR, MOVES_MAX, STEP_BYTES_MAX};
 use crate::{Entry, Error, Hashes, Request, Result, Session, Table};
 use bytes::Bytes;
 use futures::future::join_all;
@@ -117,6 +117,10 @@ fn sample(state: &Reader, keys: std::ops::Range<Bytes>) -> Result<Size> {
     Ok(Size { items, bytes: read.bytes.saturating_mul(items) / read.items.max(1) })
 }
 
+fn bytes_in<'a>(tables: impl Iterator<Item = &'a Measured>) -> u64 {
+    tables.flat_map(|table| &table.shards).map(|(_, size)| size.bytes).sum()
+}
+
 /// What the groups that have responded say of their tables.
 #[derive(Clone, Debug, Default)]
 pub struct Survey(BTreeMap<GroupId, BTreeMap<u64, Measured>>);
@@ -134,6 +138,27 @@ impl Survey {
             Some((group, tables.into_iter().map(|it| (it.id, it)).collect()))
         };
         Ok(Self(join_all(groups.into_iter().map(ask)).await.into_iter().flatten().collect()))
+    }
+
+    /// The size of all tables in one group, if it responds.
+    pub(crate) async fn bytes_of(session: Session<'_>, group: GroupId) -> Option<u64> {
+        let asked = Session::of_node(session.cluster).ask(group, Request::Measure(None));
+        let tables: Vec<Measured> = asked.await.ok()?;
+        Some(bytes_in(tables.iter()))
+    }
+
+    /// How many table groups the measured data needs, if tables are spread from `group_bytes` on.
+    #[must_use]
+    pub fn groups_needed(&self, group_bytes: u64) -> usize {
+        let bytes = bytes_in(self.0.values().flat_map(BTreeMap::values));
+        let needed = bytes.div_ceil(group_bytes.saturating_mul(GROUP_SIZE_FACTOR));
+        usize::try_from(needed).unwrap_or(usize::MAX)
+    }
+
+    /// Whether every group that has responded knew the size of its shards. A replica that has just started may not.
+    #[must_use]
+    pub fn has_all_sizes(&self) -> bool {
+        self.0.values().flat_map(BTreeMap::values).all(|measured| !measured.shards.is_empty())
     }
 
     /// Whether all groups have responded.
@@ -174,8 +199,12 @@ impl Survey {
     }
 
     /// Begins the moves that spread tables, so that none has more than `group_bytes` in a group while there are other groups.
-    /// Returns the tables that begin one.
-    pub async fn split(&self, session: Session<'_>, group_bytes: u64) -> Result<Vec<Table>> {
+    /// Returns the tables that begin one, and whether no table needs one.
+    pub async fn split(
+        &self,
+        session: Session<'_>,
+        group_bytes: u64,
+    ) -> Result<(Vec<Table>, bool)> {
         let mut pool: Vec<_> = self.0.keys().copied().collect();
         pool.sort_by_cached_key(|group| {
             self.0[group].values().flat_map(|it| &it.shards).map(|it| it.1.bytes + 1).sum::<u64>()
@@ -185,6 +214,7 @@ impl Survey {
         let can_move = |table: &Table| table.groups().iter().all(|it| pool.contains(it));
         let moving =
             entries.iter().filter(|it| it.table.moving.is_some() && can_move(&it.table)).count();
+        let mut is_settled = true;
         for old in &entries {
             let (mut new, bytes) = (old.clone(), self.size(&old.table).bytes);
             // With powers of two, each item moves once on average.
@@ -194,6 +224,7 @@ impl Survey {
                 .min(session.cluster.groups()?.data.len() as u64);
             new.table.spread = old.table.spread.max(needed as usize);
             new.table.moving = new.table.next_move(&pool, bytes);
+            is_settled &= new.table.moving.is_none();
             let is_due = new.table.moving.is_some()
                 && !old.table.is_busy()
                 && can_move(&old.table)
@@ -202,7 +233,7 @@ impl Survey {
                 begun.push(new.table);
             }
         }
-        Ok(begun)
+        Ok((begun, is_settled))
     }
 
     /// Gives every hash one owner again, after a recovery or a restore in which groups or their last entries were lost. The newest

@@ -27,8 +27,50 @@ pub struct Sweeper {
     second: u64,
     /// When the last pass over the tokens ended.
     tokens_swept_ms: u64,
+    /// Set while nothing is due.
+    idle: Option<Idle>,
     /// The items that it has deleted.
     pub expired: u64,
+}
+
+/// What must change before a sweeper has work again.
+#[derive(Debug)]
+struct Idle {
+    revision: Revision,
+    since_ms: u64,
+    /// The earliest time to live that has not ended, as it is written in the entries of its index.
+    next_expiry: Option<Bytes>,
+}
+
+impl Idle {
+    fn lasts(&self, state: &Reader, now_ms: u64) -> bool {
+        let is_due =
+            self.next_expiry.as_ref().is_some_and(|next| *next < expiring_at(&[], now_ms / 1000));
+        state.revision() == self.revision && now_ms >= self.since_ms && !is_due
+    }
+}
+
+fn expiring_at(prefix: &[u8], seconds: u64) -> Bytes {
+    expiring(prefix, &Value::Number(seconds.into())).into()
+}
+
+/// The earliest time to live from `now_ms` on, in any of these tables.
+fn next_expiry(
+    state: &Reader,
+    records: &[(Ownership, Revision)],
+    now_ms: u64,
+) -> Result<Option<Bytes>> {
+    let mut times = Vec::new();
+    for (Ownership { table, .. }, _) in records {
+        let Some(index) = table.indexes_of(IndexKind::Expiry).next() else { continue };
+        let prefix = layout::index_prefix(table.id, index.id);
+        let entries = expiring_at(&prefix, now_ms / 1000)..layout::with_prefix(&prefix).end;
+        state.walk(entries, state.revision(), false, &mut |first| {
+            times.push(first.key.slice(prefix.len()..));
+            false
+        })?;
+    }
+    Ok(times.into_iter().min())
 }
 
 impl Sweeper {
@@ -40,6 +82,15 @@ impl Sweeper {
         confirmed_ms: Option<u64>,
     ) -> Result<bool> {
         let (state, second) = (session.state(group)?, session.cluster.elapsed().as_secs());
+        let is_idle = |now_ms| {
+            self.idle.as_ref().is_some_and(|idle| idle.lasts(&state, now_ms))
+                && !self.are_tokens_due(now_ms)
+        };
+        if confirmed_ms.is_some_and(is_idle) {
+            return Ok(false);
+        }
+        self.idle = None;
+        let mut has_found_nothing = self.passes.is_empty();
         let (mut records, mut thawed) = (Vec::new(), Ok(()));
         if self.passes.is_empty() || std::mem::replace(&mut self.second, second) != second {
             records = ownerships(&state, None)?;
@@ -54,19 +105,20 @@ impl Sweeper {
         for (Ownership { table, .. }, _) in &records {
             let Some(index) = table.indexes_of(IndexKind::Expiry).next() else { continue };
             let (prefix, state) = (layout::index_prefix(table.id, index.id), session.state(group)?);
-            let at = |seconds: u64| Bytes::from(expiring(&prefix, &Value::Number(seconds.into())));
+            let at = |seconds: u64| expiring_at(&prefix, seconds);
             let start = passes
                 .remove(&prefix)
                 .unwrap_or_else(|| at((now_ms / 1000).saturating_sub(EXPIRED_SECONDS_MAX)));
             let (keys, version) = (start..at(now_ms / 1000), table.version);
-            let (draft, count, next) =
+            let Expired { draft, count, next, is_empty } =
                 session.offload(move || expired_items(&state, group, version, keys)).await?;
+            has_found_nothing &= is_empty;
             self.passes.extend(next.map(|it| (prefix, it)));
             // After a conflict with a client, the next pass finds the other items again.
             self.expired += draft.propose(session).await.map_or(0, |()| count);
         }
         let tokens = layout::with_prefix(&[TOKEN]);
-        if now_ms.abs_diff(self.tokens_swept_ms) >= TOKEN_LIFETIME_MS / 2 {
+        if self.are_tokens_due(now_ms) {
             let (keys, state) = (
                 passes.remove(&tokens.start).unwrap_or(tokens.start.clone())..tokens.end.clone(),
                 session.state(group)?,
@@ -80,7 +132,20 @@ impl Sweeper {
                 self.tokens_swept_ms = now_ms
             }
         }
+        if has_found_nothing && self.passes.is_empty() && self.frozen.is_empty() {
+            let revision = state.revision();
+            // Under writes it would look again at the next step anyway.
+            if session.state(group)?.revision() == revision {
+                let next_expiry =
+                    session.offload(move || next_expiry(&state, &records, now_ms)).await?;
+                self.idle = Some(Idle { revision, since_ms: now_ms, next_expiry });
+            }
+        }
         thawed.map(|()| !self.passes.is_empty())
+    }
+
+    fn are_tokens_due(&self, now_ms: u64) -> bool {
+        now_ms.abs_diff(self.tokens_swept_ms) >= TOKEN_LIFETIME_MS / 2
     }
 
     async fn thaw(
@@ -104,18 +169,29 @@ impl Sweeper {
     }
 }
 
-/// The entry that deletes the items of the first index entries, their number, and where the range goes on.
+/// One step of a pass over a time to live.
+struct Expired {
+    /// Deletes the items.
+    draft: Draft,
+    count: u64,
+    /// Where the range goes on.
+    next: Option<Bytes>,
+    /// Whether the range has no entry, not even one that must wait.
+    is_empty: bool,
+}
+
 fn expired_items(
     state: &Reader,
     group: GroupId,
     version: u64,
     keys: Range<Bytes>,
-) -> Result<(Draft, u64, Option<Bytes>)> {
+) -> Result<Expired> {
     let ((entries, next), mut draft, mut count) =
         (first_keys(state, keys.clone())?, Draft::on(group, state), 0);
+    let is_empty = entries.is_empty();
     for entry in entries {
         if draft.is_full() {
-            return Ok((draft, count, Some(entry.key)));
+            return Ok(Expired { draft, count, next: Some(entry.key), is_empty });
         }
         let key = layout::item_of_entry(&entry.key);
         // In another version of the table, the time to live may be disabled.
@@ -130,7 +206,7 @@ fn expired_items(
             Err(error) => return Err(error),
         }
     }
-    Ok((draft, count, Some(next).filter(|it| *it < keys.end)))
+    Ok(Expired { draft, count, next: Some(next).filter(|it| *it < keys.end), is_empty })
 }
 
 fn expired_tokens(

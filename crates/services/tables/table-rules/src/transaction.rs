@@ -22,11 +22,6 @@ pub struct Transaction {
 fields!(Transaction: writes, token, rights);
 
 impl Transaction {
-    /// The keys of its items.
-    pub fn keys(&self) -> impl Iterator<Item = &Bytes> {
-        self.writes.iter().map(|write| &write.key)
-    }
-
     /// Adds all writes to the drafts, or none. `draft_of` says which draft the write at a position belongs to.
     ///
     /// The result is empty if the token shows that it has committed before. `now_ms` must be read after the drafts' states.

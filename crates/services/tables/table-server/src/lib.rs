@@ -4,7 +4,7 @@
 //! |---|---|
 //! | authorize a client's request | [`Tables::run`], `rights` |
 //! | reach the groups, and the other nodes | `node`, `peers` |
-//! | combine the writes of a group into few entries | `queue` |
+//! | combine writes into few commits, and let hot items take turns | `queue`, `workers` |
 //! | hold the memory of a read only while it can be answered | `read_memory` |
 //! | run the background work of leaders, and report on it | `upkeep`, `findings`, `metrics` |
 //! | keep revisions readable for SQL and feeds | `snapshot`, `holds` |
@@ -30,6 +30,7 @@ mod read_memory;
 mod rights;
 mod snapshot;
 mod upkeep;
+mod workers;
 
 pub use limits::GROUP_BYTES_DEFAULT;
 pub use read_memory::ReadMemory;
@@ -125,8 +126,8 @@ impl Tables {
         let needs = needs_to_manage(user, &table.name);
         let creating = self.run(user, &needs, |session| async move {
             self.require_cluster_version()?;
-            let pool = session.retry(|| self.groups_for_new_table()).await?;
-            session.create(table, settings, &pool).await
+            let group = session.retry(|| self.group_for_new_table(session)).await?;
+            session.create(table, settings, group).await
         });
         creating.await
     }
@@ -141,14 +142,10 @@ impl Tables {
         Ok(())
     }
 
-    /// The table groups that can take a table now; at least one.
-    async fn groups_for_new_table(&self) -> Result<Vec<GroupId>> {
-        self.node.create_groups().await?;
+    async fn group_for_new_table(&self, session: Session<'_>) -> Result<GroupId> {
+        self.node.create_groups(0).await?;
         let available = self.node.available_groups().await?;
-        if available.is_empty() {
-            return Err(Error::Unavailable);
-        }
-        Ok(available)
+        session.group_for_new_table(&available, self.node.shared.group_bytes).await
     }
 
     /// Changes a table or its settings, and returns the result. `change` runs again after a conflict.
@@ -176,7 +173,7 @@ impl Tables {
         // An empty change checks the user's rights and the table's existence before any group is created.
         self.alter(user, name, &|_| Ok(())).await?;
         // Members may have joined since the groups were created.
-        self.node.create_groups().await?;
+        self.node.create_groups(0).await?;
         let pool = self.node.groups()?.data.len();
         self.alter(user, name, &|entry| set_spread(&mut entry.table, groups, pool)).await
     }

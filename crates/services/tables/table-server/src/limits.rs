@@ -8,6 +8,15 @@ pub const GROUP_BYTES_DEFAULT: u64 = 256 << 20;
 /// The entries of clients' writes that one group has in progress. With more, each has fewer writes and costs as much.
 pub(crate) const BATCHES_MAX: usize = 2;
 
+/// The same for the commits over one set of groups. Each takes three entries in a row.
+pub(crate) const BATCHES_ACROSS_MAX: usize = 6;
+
+/// How long a batch may keep its turn on items. Its node may have died; an intent has the same lease.
+pub(crate) const TURN_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How long the end of a turn leaves the intents to their coordinator, before it resolves them itself.
+pub(crate) const RESOLVE_GRACE: Duration = Duration::from_millis(50);
+
 /// The transactions of one entry. Deciding on them takes a thread about a millisecond.
 pub(crate) const BATCH_TRANSACTIONS_MAX: usize = 256;
 

@@ -3,11 +3,12 @@
 use crate::holds::Holds;
 use crate::limits::READERS_MAX;
 use crate::metrics::Counters;
-use crate::queue::Queues;
 use crate::read_memory::ReadMemory;
+use crate::workers::Queues;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use synod_access::{
@@ -18,7 +19,7 @@ use synod_catalog::ServiceGroups;
 use synod_consensus::GroupId;
 use synod_mvcc::{Commit, Part, Reader, RightsCheck, TransactionCommand, TransactionId};
 use synod_service::Leader;
-use synod_table_rules::{Cluster, Error, Request, Result, TABLES, Transaction, Written};
+use synod_table_rules::{Cluster, Error, Request, Result, Routed, TABLES, Written};
 use synod_transaction::{Snapshot, Spec, Wanted};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
@@ -48,6 +49,8 @@ pub(crate) struct Shared {
     /// One permit for each thread that reads ranges.
     readers: Semaphore,
     started: Instant,
+    /// The version never falls.
+    has_version_5: AtomicBool,
 }
 
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -92,6 +95,7 @@ impl Node {
             calls: Calls::default(),
             readers: Semaphore::new(READERS_MAX),
             started: Instant::now(),
+            has_version_5: AtomicBool::new(false),
         };
         Self { shared: Arc::new(shared), leader: None, memory: None }
     }
@@ -125,9 +129,9 @@ impl Node {
         }
     }
 
-    /// Creates the catalog and the table groups that the cluster lacks.
-    pub(crate) async fn create_groups(&self) -> Result<()> {
-        self.shared.meta.create_data_groups(&TABLES).await.map_err(unavailable)
+    /// Creates the catalog and the table groups that the cluster lacks for its members, or to have `at_least` so many.
+    pub(crate) async fn create_groups(&self, at_least: usize) -> Result<()> {
+        self.shared.meta.create_data_groups(&TABLES, at_least).await.map_err(unavailable)
     }
 }
 
@@ -138,6 +142,14 @@ impl Cluster for Node {
 
     fn groups(&self) -> Result<Arc<ServiceGroups>> {
         self.shared.finder.known().map_err(unavailable)
+    }
+
+    fn has_version_5(&self) -> bool {
+        let known = &self.shared.has_version_5;
+        if !known.load(Ordering::Relaxed) && self.shared.meta.status().cluster_version >= 5 {
+            known.store(true, Ordering::Relaxed);
+        }
+        known.load(Ordering::Relaxed)
     }
 
     fn elapsed(&self) -> Duration {
@@ -229,16 +241,20 @@ impl Cluster for Node {
         Box::pin(self.ask_host(group, rights, request))
     }
 
-    fn enqueue(
-        &self,
-        group: GroupId,
-        transaction: Arc<Transaction>,
-        is_alone: bool,
-    ) -> BoxFuture<'_, Result<Vec<Written>>> {
+    fn enqueue(&self, routed: Arc<Routed>, is_alone: bool) -> BoxFuture<'_, Result<Vec<Written>>> {
         // A worker that it starts would commit the writes of other clients, too.
         assert!(self.leader.is_none(), "background work does not use the queue of clients' writes");
-        let result = self.queue_write(group, transaction, is_alone);
+        let result = self.queue_write(routed, is_alone);
         // The sender is dropped if the batch has panicked, perhaps after its proposal.
         Box::pin(async move { result.await.unwrap_or(Err(Error::Unknown)) })
+    }
+
+    fn take_turn(&self, group: GroupId, id: u64, items: Vec<Bytes>) -> BoxFuture<'_, Result<()>> {
+        let granted = self.queue_turn(group, id, items);
+        Box::pin(async move { granted.await.unwrap_or(Err(Error::Unavailable)) })
+    }
+
+    fn end_turn(&self, group: GroupId, id: u64) -> BoxFuture<'_, ()> {
+        Box::pin(self.release_turn(group, id))
     }
 }

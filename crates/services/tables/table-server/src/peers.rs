@@ -26,7 +26,7 @@ impl Message {
     /// The error if the host may have received the message, but no response arrives. Only a client's write is unsafe to retry.
     fn error_without_response(&self) -> Error {
         match self {
-            Self::Serve(_, Request::Write(_)) => Error::Unknown,
+            Self::Serve(_, request) if request.writes_items() => Error::Unknown,
             Self::Serve(..) | Self::Hold(_) => Error::Unavailable,
         }
     }

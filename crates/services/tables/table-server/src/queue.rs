@@ -1,180 +1,229 @@
-//! Combines the writes that wait for a group into few entries. This only affects speed: the preconditions of an entry keep it correct.
+//! The order in which a leader lets writes reach their items. This only affects speed: the preconditions of a commit keep it correct.
 //!
-//! A worker is a task that takes a batch, commits it as one entry, and takes the next. It ends when it finds nothing to take.
+//! A worker takes a batch of transactions, commits them together, and takes the next. It ends when it finds nothing to take. A *turn*
+//! reserves items for a batch that another queue, perhaps on another node, commits over several groups.
 //!
 //! # Invariants
-//! - An item is in at most one entry in progress, so the writes of this node do not conflict with each other.
-//! - While a transaction waits, a worker runs.
+//! - An item is in at most one batch or turn, so the writes that pass this queue do not conflict with each other.
+//! - Nothing overtakes an earlier transaction or turn with the same item.
+//! - While something waits, a worker runs or a turn is held.
 
-use crate::limits::{BATCH_TRANSACTIONS_MAX, BATCHES_MAX, QUEUED_MAX};
-use crate::node::{Node, lock};
+use crate::limits::{BATCH_TRANSACTIONS_MAX, QUEUED_MAX};
 use bytes::Bytes;
-use futures::FutureExt;
-use std::collections::{BTreeMap, HashSet, VecDeque};
-use std::panic::AssertUnwindSafe;
-use std::sync::{Arc, Mutex};
-use synod_consensus::GroupId;
-use synod_table_rules::{Error, Result, Transaction, Written, commit_batch};
+use std::collections::{HashSet, VecDeque};
+use std::sync::Arc;
+use synod_table_rules::{Error, Result, Routed, Written};
 use tokio::sync::oneshot;
 
 /// A transaction whose client waits for the result.
-struct Waiting {
-    transaction: Arc<Transaction>,
-    /// Whether it needs an entry of its own.
-    is_alone: bool,
-    result: oneshot::Sender<Result<Vec<Written>>>,
+pub(crate) struct Write {
+    pub(crate) routed: Arc<Routed>,
+    /// Whether it needs a commit of its own.
+    pub(crate) is_alone: bool,
+    pub(crate) result: oneshot::Sender<Result<Vec<Written>>>,
+}
+
+/// A request for a turn. Its owner waits until it is granted, and then ends it.
+pub(crate) struct Turn {
+    pub(crate) items: Arc<[Bytes]>,
+    pub(crate) granted: oneshot::Sender<()>,
+}
+
+enum Waiting {
+    Write(Write),
+    Turn(Turn),
 }
 
 impl Waiting {
+    fn items(&self) -> impl Iterator<Item = &Bytes> {
+        let (write, turn) = match self {
+            Self::Write(write) => (Some(write.routed.keys()), None),
+            Self::Turn(turn) => (None, Some(turn.items.iter())),
+        };
+        write.into_iter().flatten().chain(turn.into_iter().flatten())
+    }
+
     fn has_any_of(&self, items: &HashSet<Bytes>) -> bool {
-        self.transaction.keys().any(|key| items.contains(key))
+        self.items().any(|key| items.contains(key))
     }
 }
 
-/// The queue of each group.
-#[derive(Default)]
-pub(crate) struct Queues(Mutex<BTreeMap<GroupId, Queue>>);
-
-impl Queues {
-    fn with<T>(&self, group: GroupId, change: impl FnOnce(&mut Queue) -> T) -> T {
-        change(lock(&self.0).entry(group).or_default())
-    }
-}
-
-#[derive(Default)]
-struct Queue {
+pub(crate) struct Queue {
     waiting: VecDeque<Waiting>,
-    /// The keys of the items in the entries in progress.
+    /// The keys of the items in the batches in progress, and in the turns that are held.
     busy: HashSet<Bytes>,
     workers: usize,
+    workers_max: usize,
+    waiting_turns: usize,
+    held_turns: usize,
 }
 
 impl Queue {
+    pub(crate) fn new(workers_max: usize) -> Self {
+        Self {
+            waiting: VecDeque::new(),
+            busy: HashSet::new(),
+            workers: 0,
+            workers_max,
+            waiting_turns: 0,
+            held_turns: 0,
+        }
+    }
+
+    pub(crate) fn is_idle(&self) -> bool {
+        self.workers == 0 && self.held_turns == 0
+    }
+
     /// Adds a transaction, or refuses it if the queue is full. Returns whether the caller must start a worker.
-    fn push(&mut self, new: Waiting) -> bool {
+    pub(crate) fn push_write(&mut self, write: Write) -> bool {
         if self.waiting.len() >= QUEUED_MAX {
             // The client may have left.
-            _ = new.result.send(Err(Error::Overloaded));
+            _ = write.result.send(Err(Error::Overloaded));
             return false;
         }
+        let new = Waiting::Write(write);
         // A further worker could not take a transaction with a busy item.
-        let needs_worker = self.workers < BATCHES_MAX && !new.has_any_of(&self.busy);
+        let is_ready = !new.has_any_of(&self.busy);
         self.waiting.push_back(new);
-        if needs_worker {
-            self.workers += 1;
+        let needs_worker = is_ready && self.add_worker();
+        self.check_progress();
+        needs_worker
+    }
+
+    /// Adds a request for a turn, unless the queue is full.
+    pub(crate) fn push_turn(&mut self, turn: Turn) -> Result<()> {
+        if self.waiting.len() >= QUEUED_MAX {
+            return Err(Error::Overloaded);
         }
-        assert!(self.workers > 0, "while a transaction waits, a worker runs");
+        self.waiting.push_back(Waiting::Turn(turn));
+        self.waiting_turns += 1;
+        self.grant_turns();
+        self.check_progress();
+        Ok(())
+    }
+
+    /// Frees the items of a turn. Returns whether the caller must start a worker.
+    pub(crate) fn end_turn(&mut self, items: &[Bytes]) -> bool {
+        assert!(self.held_turns > 0, "only a granted turn ends");
+        self.held_turns -= 1;
+        for key in items {
+            self.busy.remove(key);
+        }
+        self.grant_turns();
+        let has_writes = self.waiting.len() > self.waiting_turns;
+        let needs_worker = has_writes && self.add_worker();
+        self.check_progress();
         needs_worker
     }
 
     /// Takes the next batch for a worker, and marks its items as busy. `None` ends the worker.
-    fn begin_batch(&mut self) -> Option<Vec<Waiting>> {
+    pub(crate) fn begin_batch(&mut self) -> Option<Vec<Write>> {
         assert!(self.workers > 0, "only a running worker asks for a batch");
         let batch = self.take_ready();
-        if batch.is_empty() {
-            self.end_worker();
-            return None;
+        for write in &batch {
+            self.busy.extend(write.routed.keys().cloned());
         }
-        for waiting in &batch {
-            self.busy.extend(waiting.transaction.keys().cloned());
+        self.grant_turns();
+        if !batch.is_empty() {
+            return Some(batch);
         }
-        Some(batch)
+        self.workers -= 1;
+        self.check_progress();
+        None
     }
 
-    /// Removes the first transactions that can share an entry now. None overtakes an earlier one with the same item.
-    fn take_ready(&mut self) -> Vec<Waiting> {
+    /// Frees the items of a batch. Its `deferred` transactions, which did not fit into the commit, come first in the next.
+    pub(crate) fn end_batch(&mut self, batch: &[Arc<Routed>], deferred: Vec<Write>) {
+        assert!(self.workers > 0, "only a running worker ends a batch");
+        for key in batch.iter().flat_map(|routed| routed.keys()) {
+            self.busy.remove(key);
+        }
+        self.put_back(deferred.into_iter().map(Waiting::Write).collect());
+    }
+
+    fn add_worker(&mut self) -> bool {
+        let has_room = self.workers < self.workers_max;
+        if has_room {
+            self.workers += 1;
+        }
+        has_room
+    }
+
+    /// Removes the first transactions that can share a commit now.
+    fn take_ready(&mut self) -> Vec<Write> {
         let mut batch = Vec::new();
         let mut skipped = Vec::new();
         let mut skipped_items = HashSet::new();
         while !is_full(&batch)
             && let Some(next) = self.waiting.pop_front()
         {
-            let needs_other_entry = next.is_alone && !batch.is_empty();
-            if needs_other_entry || next.has_any_of(&self.busy) || next.has_any_of(&skipped_items) {
-                skipped_items.extend(next.transaction.keys().cloned());
-                skipped.push(next);
-                continue;
-            }
-            let has_client_left = next.result.is_closed();
-            if !has_client_left {
-                batch.push(next);
+            let is_free = !next.has_any_of(&self.busy) && !next.has_any_of(&skipped_items);
+            match next {
+                Waiting::Write(write) if is_free && (batch.is_empty() || !write.is_alone) => {
+                    let has_client_left = write.result.is_closed();
+                    if !has_client_left {
+                        batch.push(write);
+                    }
+                }
+                waiting => {
+                    skipped_items.extend(waiting.items().cloned());
+                    skipped.push(waiting);
+                }
             }
         }
         self.put_back(skipped);
         batch
     }
 
-    /// Frees the items of a batch. Its `deferred` transactions, which did not fit into the entry, come first in the next.
-    fn end_batch(&mut self, batch: &[Arc<Transaction>], deferred: Vec<Waiting>) {
-        assert!(self.workers > 0, "only a running worker ends a batch");
-        for key in batch.iter().flat_map(|transaction| transaction.keys()) {
-            self.busy.remove(key);
+    /// Grants each turn whose items are neither busy nor wanted by anything before it.
+    fn grant_turns(&mut self) {
+        let mut unseen_turns = self.waiting_turns;
+        let mut skipped = Vec::new();
+        let mut skipped_items = HashSet::new();
+        while unseen_turns > 0
+            && let Some(next) = self.waiting.pop_front()
+        {
+            if matches!(next, Waiting::Turn(_)) {
+                unseen_turns -= 1;
+            }
+            let is_free = !next.has_any_of(&self.busy) && !next.has_any_of(&skipped_items);
+            match next {
+                Waiting::Turn(turn) if is_free => self.grant(turn),
+                waiting => {
+                    skipped_items.extend(waiting.items().cloned());
+                    skipped.push(waiting);
+                }
+            }
         }
-        self.put_back(deferred);
+        self.put_back(skipped);
     }
 
-    fn end_worker(&mut self) {
-        self.workers -= 1;
-        if self.workers == 0 {
-            assert!(self.busy.is_empty(), "an item is busy only in the batch of a worker");
-            assert!(self.waiting.is_empty(), "the last worker leaves no transaction behind");
+    fn grant(&mut self, turn: Turn) {
+        self.waiting_turns -= 1;
+        self.held_turns += 1;
+        self.busy.extend(turn.items.iter().cloned());
+        // Its owner is gone only if the node is stopping.
+        _ = turn.granted.send(());
+    }
+
+    fn check_progress(&self) {
+        if self.is_idle() {
+            assert!(self.busy.is_empty(), "an item is busy only in a batch or a turn");
+            assert!(
+                self.waiting.is_empty(),
+                "while something waits, a worker runs or a turn is held"
+            );
         }
     }
 
-    /// Returns transactions to the front of the queue, in their order.
-    fn put_back(&mut self, transactions: Vec<Waiting>) {
-        for waiting in transactions.into_iter().rev() {
+    /// Returns what was taken to the front of the queue, in its order.
+    fn put_back(&mut self, taken: Vec<Waiting>) {
+        for waiting in taken.into_iter().rev() {
             self.waiting.push_front(waiting);
         }
     }
 }
 
-fn is_full(batch: &[Waiting]) -> bool {
+fn is_full(batch: &[Write]) -> bool {
     batch.len() >= BATCH_TRANSACTIONS_MAX || batch.first().is_some_and(|first| first.is_alone)
-}
-
-impl Node {
-    /// Queues a transaction for a group that this node hosts. If the receiver is dropped before its batch begins, it is skipped.
-    pub(crate) fn queue_write(
-        &self,
-        group: GroupId,
-        transaction: Arc<Transaction>,
-        is_alone: bool,
-    ) -> oneshot::Receiver<Result<Vec<Written>>> {
-        let (result, receiver) = oneshot::channel();
-        let waiting = Waiting { transaction, is_alone, result };
-        let needs_worker = self.shared.queues.with(group, |queue| queue.push(waiting));
-        if needs_worker {
-            tokio::spawn(self.clone().commit_batches(group));
-        }
-        receiver
-    }
-
-    /// The task of a worker.
-    async fn commit_batches(self, group: GroupId) {
-        let queues = &self.shared.queues;
-        while let Some(batch) = queues.with(group, Queue::begin_batch) {
-            let transactions: Vec<_> =
-                batch.iter().map(|waiting| Arc::clone(&waiting.transaction)).collect();
-            // A panic must end only the requests of this batch: they get no result.
-            let committing = AssertUnwindSafe(commit_batch(&self, group, &transactions));
-            let results = committing.catch_unwind().await.unwrap_or_default();
-            let deferred = respond(batch, results);
-            queues.with(group, |queue| queue.end_batch(&transactions, deferred));
-        }
-    }
-}
-
-/// Sends each transaction its result. Returns those that must go into the next entry instead.
-fn respond(batch: Vec<Waiting>, results: Vec<Result<Vec<Written>>>) -> Vec<Waiting> {
-    let mut deferred = Vec::new();
-    for (waiting, result) in batch.into_iter().zip(results) {
-        if result == Err(Error::Deferred) {
-            deferred.push(waiting);
-        } else {
-            // The client may have left.
-            _ = waiting.result.send(result);
-        }
-    }
-    deferred
 }

@@ -12,9 +12,11 @@ use crate::limits::{
     SURVEY_INTERVAL_MAX, SURVEY_RETRY_FACTOR, SWEEP_PAUSE,
 };
 use crate::node::Node;
+use futures::future::try_join_all;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use synod_consensus::GroupId;
+use synod_mvcc::Revision;
 use synod_service::{Leader, while_leading_each};
 use synod_table_rules::{Builder, Cluster, Result, Session, Survey, Sweeper};
 use tokio::sync::watch;
@@ -137,20 +139,54 @@ impl FailingTables {
 async fn manage_tables(node: &Node, mut catalog_revision: watch::Receiver<u64>) {
     let mut survey = Survey::default();
     let mut survey_due = Instant::now();
+    let mut settled: Option<Settled> = None;
     loop {
         let began = Instant::now();
+        let mut revisions = None;
         if began >= survey_due {
+            revisions = newest_revisions(node).await;
+            if settled.as_ref().is_some_and(|settled| settled.lasts(revisions.as_ref())) {
+                survey_due = began + SURVEY_INTERVAL;
+                idle_until_change(node, &mut catalog_revision, SURVEY_INTERVAL).await;
+                continue;
+            }
             let surveyed = survey_and_repair(node, &mut survey).await;
             if let Err(error) = &surveyed {
                 debug!(?error, "cannot survey the tables now");
             }
             let is_complete = surveyed == Ok(true);
             survey_due = began + survey_interval(is_complete, began.elapsed());
+            revisions = revisions.filter(|_| is_complete && survey.has_all_sizes());
         }
-        begin_moves(node, &survey).await;
+        let needs_no_move = begin_moves(node, &survey).await;
+        settled = revisions
+            .filter(|_| needs_no_move)
+            .map(|revisions| Settled { revisions, since: began });
         let until_due = survey_due.saturating_duration_since(Instant::now());
         idle_until_change(node, &mut catalog_revision, until_due).await;
     }
+}
+
+/// A survey that has found nothing to do.
+struct Settled {
+    revisions: Vec<Revision>,
+    since: Instant,
+}
+
+impl Settled {
+    /// Whether another survey would find the same. Its findings must be renewed in time.
+    fn lasts(&self, revisions: Option<&Vec<Revision>>) -> bool {
+        revisions == Some(&self.revisions)
+            && self.since.elapsed() + SURVEY_INTERVAL < SURVEY_INTERVAL_MAX
+    }
+}
+
+/// Those of the catalog and of all table groups, if all respond.
+async fn newest_revisions(node: &Node) -> Option<Vec<Revision>> {
+    // Members may have joined.
+    node.create_groups(0).await.ok()?;
+    let groups = node.groups().ok()?;
+    try_join_all(groups.iter().map(|group| Session::of_node(node).revision(group))).await.ok()
 }
 
 /// The time from the beginning of a survey to that of the next.
@@ -165,8 +201,10 @@ fn survey_interval(is_complete: bool, took: Duration) -> Duration {
 /// Replaces `survey` with a new one, and repairs the tables whose records differ. Returns whether all groups have responded.
 async fn survey_and_repair(node: &Node, survey: &mut Survey) -> Result<bool> {
     let session = Session::of_node(node);
-    // Members may have joined, or a recovery may have dropped groups.
-    node.create_groups().await?;
+    // Members may have joined, the data may have grown, or a recovery may have dropped groups.
+    let needed =
+        if node.has_version_5() { survey.groups_needed(node.shared.group_bytes) } else { 0 };
+    node.create_groups(needed).await?;
     // The repair needs the entries from before the survey.
     let entries = session.entries()?;
     *survey = Survey::take(session, None).await?;
@@ -185,10 +223,11 @@ async fn survey_and_repair(node: &Node, survey: &mut Survey) -> Result<bool> {
     survey.is_complete(session)
 }
 
-/// Begins the moves that are due. After a failure, the next round tries again.
-async fn begin_moves(node: &Node, survey: &Survey) {
-    let begun = survey.split(Session::of_node(node), node.shared.group_bytes).await;
-    for table in begun.unwrap_or_default() {
+/// Begins the moves that are due. After a failure, the next round tries again. Returns whether no table needs one.
+async fn begin_moves(node: &Node, survey: &Survey) -> bool {
+    let split = survey.split(Session::of_node(node), node.shared.group_bytes).await;
+    let (begun, is_settled) = split.unwrap_or_default();
+    for table in begun {
         let moving = table.moving.expect("a table that begins a move has one");
         node.shared.counters.count_move();
         info!(
@@ -198,4 +237,5 @@ async fn begin_moves(node: &Node, survey: &Survey) {
             "a shard begins to move"
         );
     }
+    is_settled
 }

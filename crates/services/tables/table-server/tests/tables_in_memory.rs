@@ -5,15 +5,17 @@
 use bytes::Bytes;
 use futures::future::join_all;
 use serde_json::json;
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 use synod_access::{Access, Context};
 use synod_consensus::GroupId;
+use synod_items::codec::Field;
 use synod_items::{Item, Placeholders, Scalar};
 use synod_memory_cluster::{MemoryCluster, eventually};
 use synod_mvcc::KeyRange;
-use synod_table_rules::limits::STEP_KEYS_MAX;
+use synod_table_rules::limits::{INCLUDED_BYTES_MAX, STEP_KEYS_MAX};
 use synod_table_rules::{
     Action, Attribute, Change, Entry, Error, Hashes, IndexKind, ItemWrite, KeySchema, Query,
     Select, Selection, TABLES, Table,
@@ -22,6 +24,7 @@ use synod_table_server::{GROUP_BYTES_DEFAULT, Tables};
 use tokio::time::sleep;
 
 const TABLE: &str = "orders";
+const OTHER_TABLE: &str = "products";
 const INDEX: &str = "by-number";
 
 /// The first bytes of the keys in a table group, as in `docs/format/tables.md`.
@@ -81,11 +84,14 @@ fn user(cluster: &MemoryCluster, member: usize) -> Access {
 
 impl Fixture {
     async fn start() -> Self {
+        Self::with_group_bytes(GROUP_BYTES_DEFAULT).await
+    }
+
+    async fn with_group_bytes(group_bytes: u64) -> Self {
         let cluster = MemoryCluster::start(&[&TABLES]);
         let mut tables = Vec::new();
         for member in cluster.members() {
-            let of_member =
-                Tables::new(&member.access_control(), member.peers(), GROUP_BYTES_DEFAULT);
+            let of_member = Tables::new(&member.access_control(), member.peers(), group_bytes);
             tokio::spawn(of_member.clone().run_tasks());
             tables.push(of_member);
         }
@@ -155,7 +161,7 @@ impl Fixture {
             index: index.map(str::to_owned),
             selection: Selection::Segment(Hashes::ALL),
             filter: None,
-            select: Select::All,
+            select: Select::Projected,
             after: None,
             limit: usize::MAX,
             is_descending: false,
@@ -380,4 +386,152 @@ async fn a_host_holds_the_revision_of_a_snapshot_until_that_is_dropped() {
     assert!(!may_compact().await);
     drop(snapshot);
     eventually("the hold has ended", may_compact).await;
+}
+
+impl Fixture {
+    /// Creates a table like the first one in another group, which member 1 leads.
+    async fn create_apart(&self, name: &str) {
+        let group = self.table_groups().into_iter().find(|group| *group != self.group).unwrap();
+        let table = Table::new(name.into(), key_schema("id"));
+        self.client().as_node().create(&table, &Bytes::new(), group).await.unwrap();
+        self.cluster.elect(group, 1);
+        sleep(SECOND).await;
+    }
+
+    async fn number_in(&self, table: &str) -> Item {
+        let found = self.client().as_node().get(&[(table.to_owned(), key(1))]).await.unwrap();
+        Item::decode(found[0].clone().unwrap()).unwrap()
+    }
+}
+
+/// The writes that add 1 to the item 1 of each of these tables, in this order.
+fn increments_in(tables: &[&str]) -> Vec<ItemWrite> {
+    let [write] = increment(1);
+    tables.iter().map(|table| ItemWrite { table: (*table).into(), ..write.clone() }).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn transactions_over_hot_items_in_opposite_orders_share_commits_and_none_fails() {
+    const CLIENTS: u64 = 60;
+    const ROUNDS: u64 = 5;
+    let fixture = Fixture::start().await;
+    fixture.create_apart(OTHER_TABLE).await;
+    let decisions = || fixture.cluster.state_of(GroupId::DEFAULT).applied().0;
+    let before = decisions();
+
+    let client = async |number: u64| {
+        let tables =
+            if number.is_multiple_of(2) { [TABLE, OTHER_TABLE] } else { [OTHER_TABLE, TABLE] };
+        let session = fixture.tables[number as usize % 3].as_node();
+        for round in 0..ROUNDS {
+            session
+                .write(&increments_in(&tables), Some(&format!("{number}-{round}")))
+                .await
+                .unwrap();
+        }
+    };
+    join_all((0..CLIENTS).map(client)).await;
+    for table in [TABLE, OTHER_TABLE] {
+        assert_eq!(fixture.number_in(table).await, item(1, CLIENTS * ROUNDS));
+    }
+    assert!(decisions() - before < CLIENTS * ROUNDS / 10, "{} decisions", decisions() - before);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_transaction_and_plain_updates_of_its_item_take_turns() {
+    const PLAIN_CLIENTS: u64 = 8;
+    const ROUNDS: u64 = 30;
+    let fixture = Fixture::start().await;
+    fixture.create_apart(OTHER_TABLE).await;
+    let (plain_updates, transactions) = (Cell::new(0), Cell::new(0));
+    let goes_on = || transactions.get() < ROUNDS || plain_updates.get() < ROUNDS * PLAIN_CLIENTS;
+    let client = async |tables: &[&str], count: &Cell<u64>| {
+        while goes_on() {
+            fixture.client().as_node().write(&increments_in(tables), None).await.unwrap();
+            count.set(count.get() + 1);
+            assert!(count.get() < 10 * ROUNDS * PLAIN_CLIENTS, "the others starve");
+        }
+    };
+    let plain = join_all((0..PLAIN_CLIENTS).map(|_| client(&[OTHER_TABLE], &plain_updates)));
+    tokio::join!(plain, client(&[TABLE, OTHER_TABLE], &transactions));
+    assert_eq!(
+        fixture.number_in(OTHER_TABLE).await,
+        item(1, plain_updates.get() + transactions.get())
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_turn_whose_owner_is_gone_expires() {
+    let fixture = Fixture::start().await;
+    let leader = fixture.tables[0].as_node();
+    let (located, _) = leader.plan(&increment(1), None).unwrap();
+    let items = located.by_group().remove(&fixture.group).unwrap();
+    leader.cluster.take_turn(fixture.group, 7, items).await.unwrap();
+    let began = tokio::time::Instant::now();
+    fixture.client().as_node().write(&increment(2), None).await.unwrap();
+    assert!(began.elapsed() < SECOND, "other items do not wait");
+    fixture.client().as_node().write(&increment(1), None).await.unwrap();
+    assert!(began.elapsed() > SECOND, "the turn has held its item");
+}
+
+#[tokio::test(start_paused = true)]
+async fn small_tables_stay_together_and_groups_are_added_as_data_grows() {
+    const GROUP_BYTES: u64 = 200;
+    let fixture = Fixture::with_group_bytes(GROUP_BYTES).await;
+    let create = async |name: &str| {
+        let table = Table::new(name.into(), key_schema("id"));
+        let entry = fixture.client().create(&fixture.user(), &table, &Bytes::new()).await.unwrap();
+        entry.table.shards[0].group
+    };
+    assert_eq!(create("second").await, fixture.group);
+    fixture.put(&items(0..100, 1)).await;
+    assert_ne!(create("third").await, fixture.group, "that group is no longer small");
+
+    assert_eq!(fixture.table_groups().len(), 3);
+    let all = items(0..6000, 1);
+    for batch in all.chunks(100) {
+        fixture.put(batch).await;
+    }
+    eventually("the table is in further groups", async || fixture.table().await.groups().len() > 3)
+        .await;
+    fixture.until_idle().await;
+    fixture.assert_scan(None, &all).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn index_entries_hold_what_they_include_unless_that_is_large() {
+    let fixture = Fixture::start().await;
+    let with = |id: u64, note: &str, secret: Option<&str>| -> Item {
+        let mut item =
+            json!({ "id": { "N": id.to_string() }, "number": { "N": "1" }, "note": { "S": note } });
+        if let Some(secret) = secret {
+            item["secret"] = json!({ "S": secret });
+        }
+        serde_json::from_value(item).unwrap()
+    };
+    let large = "x".repeat(2 * INCLUDED_BYTES_MAX);
+    fixture
+        .put(&[with(1, "old", Some("s")), with(2, "old", Some("s")), with(3, "kept", Some("s"))])
+        .await;
+    let add = |entry: &mut Entry| {
+        entry.table.add_index(
+            INDEX.into(),
+            IndexKind::Global,
+            key_schema("number"),
+            Some(vec!["note".into()]),
+        )
+    };
+    fixture.client().alter(&fixture.user(), TABLE, &add).await.unwrap();
+    fixture.until_idle().await;
+    fixture.put(&[with(1, "new", Some("s")), with(2, &large, Some("s"))]).await;
+
+    fixture
+        .assert_scan(
+            Some(INDEX),
+            &[with(1, "new", None), with(2, &large, None), with(3, "kept", None)],
+        )
+        .await;
+    let entries = synod_mvcc::Range::of(KeyRange::prefix(INDEX_ENTRIES));
+    let entries = fixture.cluster.state_of(fixture.group).range_stale(&entries).unwrap().keys;
+    assert_eq!(entries.iter().filter(|entry| !entry.value.is_empty()).count(), 2);
 }

@@ -11,7 +11,7 @@ use synod_items::{Edit, Item, Path, Scalar, Term, Update, Value};
 use synod_mvcc::{KeyRange, Range};
 use synod_table_rules::{
     Action, Attribute, Builder, Change, Cluster, Entry, Error, Hashes, IndexKind, ItemWrite,
-    KeySchema, Move, Query, Result, Select, Selection, Session, Survey, Sweeper, Table,
+    KeySchema, Move, Query, Result, Select, Selection, Session, Survey, Sweeper, Table, version_of,
 };
 
 const TABLE: &str = "lists";
@@ -51,7 +51,7 @@ fn write(id: u64, action: Action) -> ItemWrite {
 async fn life_of_table(shared: &Shared) {
     let table = Table::new(TABLE.into(), key_of("id"));
     while !matches!(
-        on_any_node(shared, async |it| it.create(&table, &Bytes::new(), &GROUPS).await).await,
+        on_any_node(shared, async |it| it.create(&table, &Bytes::new(), GROUPS[0]).await).await,
         Ok(_) | Err(Error::InUse(_))
     ) {}
     join_all(
@@ -97,7 +97,8 @@ async fn operator(shared: &Shared) {
                 if table.shards.len() < 4 { from.hashes.segment(1, 2) } else { from.hashes };
             match choice {
                 _ if table.indexes.is_empty() => {
-                    table.add_index(INDEX.into(), IndexKind::Global, key_of("last"), None)?
+                    let included = choice.is_multiple_of(2).then(|| vec!["list".to_owned()]);
+                    table.add_index(INDEX.into(), IndexKind::Global, key_of("last"), included)?
                 }
                 0 | 1 => table.indexes.clear(),
                 _ if !table.is_busy() && from.group != group => {
@@ -181,7 +182,23 @@ async fn toggle(shared: &Shared, id: u64, exists: bool) -> bool {
         format!("own-{}", shared.below(u64::MAX)),
     );
     while on_any_node(shared, async |it| it.write(&writes, Some(&token)).await).await.is_err() {}
+    check_own(shared, id, !exists).await;
     !exists
+}
+
+/// A transaction whose condition holds is not cancelled, however stale the hosts are. Its other item may be in another group.
+async fn check_own(shared: &Shared, id: u64, exists: bool) {
+    let mut own = write(id, Action::Check);
+    own.change.version = Some(version_of(exists.then(|| key(id).encode()).as_ref()));
+    let writes = [own, write(ITEMS + CLIENTS + id, Action::Check)];
+    if let Err(Error::Cancelled(_)) =
+        on_any_node(shared, async |it| it.write(&writes, None).await).await
+    {
+        shared
+            .lock()
+            .history
+            .fail(format!("a check of item {id} has missed its last put or deletion"));
+    }
 }
 
 fn number(value: &Value) -> u64 {
@@ -210,7 +227,7 @@ async fn scan(session: Session<'_>, uses_index: bool) -> Result<Vec<Item>> {
         index,
         selection,
         filter: None,
-        select: Select::All,
+        select: Select::Projected,
         after: None,
         limit,
         is_descending: false,

@@ -17,7 +17,7 @@ use synod_catalog::ServiceGroups;
 use synod_consensus::GroupId;
 use synod_mvcc::{Part, Reader, Revision, RightsCheck, TransactionId};
 use synod_table_rules::{
-    Cluster, Error, Request, Result, Session, TableFault, Transaction, Written, commit_batch, serve,
+    Cluster, Error, Request, Result, Routed, Session, TableFault, Written, commit_batch, serve,
 };
 use synod_transaction::{IntentResolution, Outcome, Snapshot, Snapshots, Spec, Wanted};
 
@@ -32,7 +32,7 @@ pub(super) enum Call {
 /// The incarnation and the replicas of each store that runs.
 type Stores = Vec<Option<(u64, BTreeMap<GroupId, Reader>)>>;
 
-type Batch = (Vec<Arc<Transaction>>, Vec<Sender<Outcomes>>);
+type Batch = (Vec<Arc<Routed>>, Vec<Sender<Outcomes>>);
 
 pub(super) struct World {
     pub(super) now: Micros,
@@ -41,8 +41,8 @@ pub(super) struct World {
     pub(super) history: History,
     pub(super) is_ending: bool,
     stores: Stores,
-    /// The transactions for the next batch of each group.
-    queued: BTreeMap<GroupId, Batch>,
+    /// The transactions for the next batch of each set of groups.
+    queued: BTreeMap<Vec<GroupId>, Batch>,
 }
 
 type Outcomes = Result<Vec<Written>>;
@@ -144,6 +144,11 @@ impl Cluster for Node<'_> {
         Ok(Arc::new(ServiceGroups { service: Some(CATALOG), data: GROUPS.into() }))
     }
 
+    /// One node in three has yet to learn it.
+    fn has_version_5(&self) -> bool {
+        !(self.place as u64 + self.incarnation).is_multiple_of(3)
+    }
+
     fn elapsed(&self) -> Duration {
         Duration::from_micros(self.shared.lock().now.0)
     }
@@ -218,26 +223,29 @@ impl Cluster for Node<'_> {
         })
     }
 
-    fn enqueue(
-        &self,
-        group: GroupId,
-        transaction: Arc<Transaction>,
-        _: bool,
-    ) -> BoxFuture<'_, Outcomes> {
+    fn enqueue(&self, routed: Arc<Routed>, _: bool) -> BoxFuture<'_, Outcomes> {
         let (sender, receiver) = oneshot::channel();
-        self.shared.lock().queued.entry(group).or_default().extend([(transaction, sender)]);
+        let groups = routed.groups().to_vec();
+        self.shared.lock().queued.entry(groups.clone()).or_default().extend([(routed, sender)]);
         Box::pin(async move {
             self.shared.pause(10).await;
-            let queued = self.shared.lock().queued.remove(&group);
+            let queued = self.shared.lock().queued.remove(&groups);
             if let Some((batch, senders)) = queued {
-                commit_batch(self, group, &batch)
-                    .await
-                    .into_iter()
-                    .zip(senders)
-                    .for_each(|(result, it)| _ = it.send(result));
+                let (results, turns) = commit_batch(self, &batch).await;
+                results.into_iter().zip(senders).for_each(|(result, it)| _ = it.send(result));
+                turns.end(self).await;
             }
             receiver.await.unwrap_or(Err(Error::Unknown))
         })
+    }
+
+    /// Every turn has expired at once, so only the preconditions keep batches apart.
+    fn take_turn(&self, _: GroupId, _: u64, _: Vec<Bytes>) -> BoxFuture<'_, Result<()>> {
+        self.shared.pause(3).map(Ok).boxed()
+    }
+
+    fn end_turn(&self, _: GroupId, _: u64) -> BoxFuture<'_, ()> {
+        std::future::ready(()).boxed()
     }
 
     fn injected_fault(&self) -> Option<TableFault> {
