@@ -1,5 +1,6 @@
 //! Finds the file behind an error of the tree, whose own errors name none.
 
+use super::scrub::Scrub;
 use super::tables::number_of;
 use super::{EngineError, LsmOptions};
 use lsm_tree::checksum::ChecksummedWriter;
@@ -43,7 +44,10 @@ impl Diagnosis {
     fn of_reading(&self, operation: &str, error: &Error, file: Option<&Path>) -> EngineError {
         let described = self.describe(operation, error, file);
         if may_be_damage(error) {
-            self.damage.get_or_init(|| described.clone());
+            self.damage.get_or_init(|| {
+                Scrub::forget(&self.directory);
+                described.clone()
+            });
         }
         described
     }

@@ -15,11 +15,16 @@ pub(super) fn read(directory: &Path, name: &str) -> Option<Bytes> {
     fs::read(path_of(directory, name)).ok().map(Bytes::from)
 }
 
+pub(super) fn remove(directory: &Path, name: &str) {
+    // There may be none.
+    let _ = fs::remove_file(path_of(directory, name));
+}
+
 pub(super) fn write(directory: &Path, name: &str, note: &[u8]) {
     let path = path_of(directory, name);
-    let file = File::options().write(true).create(true).truncate(true).mode(FILE_MODE).open(&path);
+    let file = File::options().write(true).create(true).truncate(true).mode(FILE_MODE).open(path);
     if file.and_then(|mut file| file.write_all(note)).is_err() {
         // Half a note would only take space on a disk that may be full.
-        let _ = fs::remove_file(path);
+        remove(directory, name);
     }
 }

@@ -68,7 +68,8 @@ struct Reading {
 impl Scrub {
     /// Goes on where the last process in this directory has stopped.
     pub(super) fn resume(directory: &Path) -> Self {
-        let Some(saved) = notes::read(directory, NOTE).map(Saved::decode) else {
+        let Some(saved) = notes::read(directory, NOTE).and_then(|it| Saved::decode(it, directory))
+        else {
             return Self::default();
         };
         let now = Instant::now();
@@ -81,11 +82,16 @@ impl Scrub {
         }
     }
 
+    /// Makes the next process in this directory read everything, so that it finds the damage that this one has met.
+    pub(super) fn forget(directory: &Path) {
+        notes::remove(directory, NOTE);
+    }
+
     fn save_if_due(&mut self, directory: &Path, is_first_survey: bool) {
         let is_outdated =
             self.saved_at.is_some_and(|at| is_first_survey || at.elapsed() >= SAVE_INTERVAL);
         if is_outdated || self.unsaved_bytes >= SAVE_AFTER_BYTES {
-            notes::write(directory, NOTE, &self.encode());
+            notes::write(directory, NOTE, &self.encode(directory));
             self.saved_at = Some(Instant::now());
             self.unsaved_bytes = 0;
         }
@@ -124,9 +130,10 @@ impl Scrub {
         if let Err(error) = fs::metadata(&current) {
             diagnosis.of_file(error, &current);
         }
-        if diagnosis.damage().is_none() {
-            // After damage, the next process must find it again.
-            self.save_if_due(directory, inherited.is_some());
+        self.save_if_due(directory, inherited.is_some());
+        if diagnosis.damage().is_some() {
+            // Also if a reader has met it just before the note was written.
+            Self::forget(directory);
         }
     }
 
@@ -208,6 +215,7 @@ fn invalid(why: &'static str) -> io::Error {
 mod tests {
     use crate::{Engine, LsmEngine, LsmOptions, WriteBatch};
     use std::fs;
+    use std::process::Command;
 
     /// Reads every file that is due, in steps that are smaller than a file. Returns how much it has read.
     fn scrub(engine: &LsmEngine) -> u64 {
@@ -238,9 +246,20 @@ mod tests {
         drop(engine);
         assert_eq!(scrub_all(&open()), 0);
 
+        let copies = tempfile::tempdir().unwrap();
+        let copy = copies.path().join("copy");
+        let copied = Command::new("cp").arg("-pR").args([directory.path(), &copy]).status();
+        assert!(copied.unwrap().success());
+        let moved = LsmEngine::open(&copy, &LsmOptions::default().with_blobs()).unwrap();
+        assert!(scrub_all(&moved) > super::SAVE_AFTER_BYTES);
+
+        // Rot changes no time, so only a reader meets it.
         let blob = fs::read_dir(directory.path().join("blobs")).unwrap().next().unwrap().unwrap();
         let file = fs::File::options().write(true).open(blob.path()).unwrap();
+        let modified = file.metadata().unwrap().modified().unwrap();
         std::os::unix::fs::FileExt::write_all_at(&file, &[8], 50_000).unwrap();
+        file.set_modified(modified).unwrap();
+        assert!(open().view().get(b"0").is_err());
         for _ in 0..2 {
             let engine = open();
             scrub_all(&engine);
