@@ -146,9 +146,12 @@ impl StateMachine {
             }
             if self.has_background_work && (is_idle || !self.history_waiters.is_empty()) {
                 self.has_background_work = self.work_in_background()?;
-                self.key_space.forget_overdue_steps();
             } else if !is_idle {
                 self.key_space.remove_batches(BACKGROUND_STEPS)?;
+            }
+            if is_idle {
+                self.key_space.forget_overdue_steps();
+            } else {
                 self.take_overdue_steps()?;
             }
         }
