@@ -2,7 +2,9 @@
 
 use crate::commit::has_committed_before;
 use crate::draft::Draft;
+use crate::layout::OWNERSHIP;
 use crate::{Cluster, Error, Result, Routed, Session, TableFault, Turns, Written};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use synod_consensus::GroupId;
 use synod_mvcc::RightsCheck;
@@ -80,7 +82,8 @@ async fn commit_in_groups(
 ) -> Result<Results> {
     let drafts = turns.take(cluster, batch).await?;
     let required_rights = cluster.state(drafts[0].group)?.required_rights();
-    let Decided { drafts, rights, results } = decide(cluster, drafts, required_rights, batch);
+    let Decided { mut drafts, rights, results } = decide(cluster, drafts, required_rights, batch);
+    forget_deferred(&mut drafts, &results, batch);
 
     let needs_commit = results.iter().flatten().any(|written| !has_committed_before(written));
     if !needs_commit {
@@ -92,6 +95,20 @@ async fn commit_in_groups(
     let session = Session { cluster, check: RightsCheck::at(rights) };
     let committed = session.commit(session.parts_of(drafts)).await;
     Ok(results_after(&committed, results, batch))
+}
+
+/// Keeps the items that only deferred transactions need out of the commit, where each would be a guard and a precondition.
+fn forget_deferred(drafts: &mut [Draft], results: &Results, batch: &[Arc<Routed>]) {
+    let is_deferred = |result: &Result<_>| matches!(result, Err(Error::Deferred));
+    if !results.iter().any(is_deferred) {
+        return;
+    }
+    let evaluated = batch.iter().zip(results).filter(|(_, result)| !is_deferred(result));
+    let placed = evaluated.flat_map(|(routed, _)| routed.placed_keys());
+    let needed: BTreeSet<_> = placed.map(|(_, key)| key).collect();
+    for draft in drafts {
+        draft.reads.retain(|key, _| key[0] == OWNERSHIP || needed.contains(key));
+    }
 }
 
 /// The values were read at different moments, by leaders that have not confirmed that they lead.

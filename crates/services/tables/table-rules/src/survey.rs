@@ -140,11 +140,12 @@ impl Survey {
         Ok(Self(join_all(groups.into_iter().map(ask)).await.into_iter().flatten().collect()))
     }
 
-    /// The size of all tables in one group, if it responds.
+    /// The size of all tables in one group, if it responds and has counted its keys.
     pub(crate) async fn bytes_of(session: Session<'_>, group: GroupId) -> Option<u64> {
         let asked = Session::of_node(session.cluster).ask(group, Request::Measure(None));
         let tables: Vec<Measured> = asked.await.ok()?;
-        Some(bytes_in(tables.iter()))
+        let has_counted = tables.iter().any(|table| !table.shards.is_empty());
+        has_counted.then(|| bytes_in(tables.iter()))
     }
 
     /// How many table groups the measured data needs, if tables are spread from `group_bytes` on.

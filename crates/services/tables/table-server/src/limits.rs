@@ -20,6 +20,10 @@ pub(crate) const RESOLVE_GRACE: Duration = Duration::from_millis(50);
 /// The transactions of one entry. Deciding on them takes a thread about a millisecond.
 pub(crate) const BATCH_TRANSACTIONS_MAX: usize = 256;
 
+/// A batch takes no further transaction once it has so many items. Even with the longest keys, it then asks another group for
+/// their values in one call.
+pub(crate) const BATCH_ITEMS_MAX: usize = 1024;
+
 /// The transactions that wait for one group: about a second of work.
 pub(crate) const QUEUED_MAX: usize = 16_384;
 

@@ -8,7 +8,7 @@
 //! - Nothing overtakes an earlier transaction or turn with the same item.
 //! - While something waits, a worker runs or a turn is held.
 
-use crate::limits::{BATCH_TRANSACTIONS_MAX, QUEUED_MAX};
+use crate::limits::{BATCH_ITEMS_MAX, BATCH_TRANSACTIONS_MAX, QUEUED_MAX};
 use bytes::Bytes;
 use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
@@ -152,9 +152,11 @@ impl Queue {
     /// Removes the first transactions that can share a commit now.
     fn take_ready(&mut self) -> Vec<Write> {
         let mut batch = Vec::new();
+        let mut items = 0;
         let mut skipped = Vec::new();
         let mut skipped_items = HashSet::new();
         while !is_full(&batch)
+            && items < BATCH_ITEMS_MAX
             && let Some(next) = self.waiting.pop_front()
         {
             let is_free = !next.has_any_of(&self.busy) && !next.has_any_of(&skipped_items);
@@ -162,6 +164,7 @@ impl Queue {
                 Waiting::Write(write) if is_free && (batch.is_empty() || !write.is_alone) => {
                     let has_client_left = write.result.is_closed();
                     if !has_client_left {
+                        items += write.routed.keys().count();
                         batch.push(write);
                     }
                 }
