@@ -153,9 +153,12 @@ impl Disks {
         Ok(())
     }
 
-    pub(crate) fn read_checkpoint(&self) -> Option<Bytes> {
+    /// A checkpoint serves one start: a run that ends without a new one is followed by a walk.
+    pub(crate) fn take_checkpoint(&self) -> Option<Bytes> {
         let file = (!self.is_simulated).then(|| self.directory().join(CHECKPOINT))?;
-        fs::read(file).ok().map(Bytes::from)
+        let checkpoint = fs::read(&file).ok()?;
+        fs::remove_file(file).ok()?;
+        Some(checkpoint.into())
     }
 
     /// It only saves work, so it is not synced, and a failure does not matter.

@@ -125,7 +125,7 @@ impl FilesService {
             let memory = environment.memory.budget;
             move || {
                 let disks = Disks::start(&options, memory, simulated, &store)?;
-                let checkpoint = disks.read_checkpoint().and_then(repair::Checkpoint::decode);
+                let checkpoint = disks.take_checkpoint().and_then(repair::Checkpoint::decode);
                 Ok::<_, String>((disks, checkpoint))
             }
         };
