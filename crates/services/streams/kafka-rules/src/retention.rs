@@ -50,6 +50,20 @@ pub fn rewind(data: &Reader, now_ms: i64) -> Result<Option<PartitionCommand>, Fa
     Ok((!times.is_empty()).then_some(PartitionCommand::RewindArrivals(times)))
 }
 
+/// The first time at which a batch of `data` may expire. Until then, only a change of `data` or `topics` makes anything [`due`].
+///
+/// # Errors
+/// The state cannot be read.
+pub fn next_expiry_ms(data: &Reader, topics: &Topics) -> Result<i64, Fatal> {
+    let expiry_ms = |(id, partition): (PartitionId, Partition)| {
+        let kept_ms = topics.by_id(id.topic)?.settings.retention_ms()?;
+        // The newest is the earlier one in a rewound partition.
+        let first_ms = partition.oldest_arrival_ms.min(partition.newest_arrival_ms);
+        (!partition.is_empty()).then(|| first_ms.saturating_add_unsigned(kept_ms))
+    };
+    Ok(data.partitions()?.into_iter().filter_map(expiry_ms).min().unwrap_or(i64::MAX))
+}
+
 /// A batch ages from its arrival, whatever its timestamps: imported old events are not deleted before anyone has read them.
 fn start_by_time(
     data: &Reader,

@@ -9,9 +9,13 @@ use crate::limits::{
     RETENTION_STEP_BYTES,
 };
 use crate::streams::unreadable;
+use std::ops::Range;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use synod_access::Failure;
+use synod_consensus::LogIndex;
 use synod_kafka_rules::retention;
+use synod_kafka_rules::topics::Topics;
 use synod_mvcc::{PartitionCommand, Reader};
 use synod_service::Leader;
 use tokio::sync::{Notify, watch};
@@ -44,6 +48,22 @@ impl Growth {
     }
 }
 
+/// The inputs of a pass that had nothing to do. While they hold, the partitions are not read again.
+struct Rest {
+    applied: LogIndex,
+    topics: Arc<Topics>,
+    /// From the pass until the next expiry. A clock that goes back can make a rewind due.
+    times_ms: Range<i64>,
+}
+
+impl Rest {
+    fn holds(&self, state: &Reader, topics: &Arc<Topics>, now_ms: i64) -> bool {
+        self.applied == state.applied()
+            && Arc::ptr_eq(&self.topics, topics)
+            && self.times_ms.contains(&now_ms)
+    }
+}
+
 impl Streams {
     /// Runs until it is dropped.
     pub(crate) async fn apply_retention(&self, leader: &Leader) {
@@ -51,9 +71,10 @@ impl Streams {
         let now = || Instant::now() + self.clock().stepped();
         // At once, because terms may be shorter than the interval.
         let mut next_producer_sweep = now();
+        let mut rest = None;
         loop {
             let sweeps_producers = now() >= next_producer_sweep;
-            if let Err(failure) = self.clean(leader, sweeps_producers).await {
+            if let Err(failure) = self.clean(leader, &mut rest, sweeps_producers).await {
                 debug!(group = %leader.group(), "cannot apply retention now: {failure}");
             }
             if sweeps_producers {
@@ -66,14 +87,45 @@ impl Streams {
         }
     }
 
-    async fn clean(&self, leader: &Leader, sweeps_producers: bool) -> Result<(), Failure> {
+    async fn clean(
+        &self,
+        leader: &Leader,
+        rest: &mut Option<Rest>,
+        sweeps_producers: bool,
+    ) -> Result<(), Failure> {
         let state = leader.access().reader_now()?;
-        self.trim(leader, &state).await?;
-        self.rewind_arrivals(leader, state).await?;
+        let topics = self.topics()?;
+        let now_ms = self.confirmed_ms();
+        let is_resting =
+            rest.as_ref().zip(now_ms).is_some_and(|(it, now_ms)| it.holds(&state, &topics, now_ms));
+        if !is_resting {
+            *rest = None;
+            self.trim(leader, &state).await?;
+            self.rewind_arrivals(leader, state.clone()).await?;
+            // A pass that has changed something, or a busy group, is looked at again anyway.
+            if let Some(now_ms) = now_ms
+                && leader.access().reader_now()?.applied() == state.applied()
+            {
+                *rest = Some(self.rest_from(state, topics, now_ms).await?);
+            }
+        }
         if sweeps_producers {
             self.forget_idle_producers(leader).await?;
         }
         Ok(())
+    }
+
+    async fn rest_from(
+        &self,
+        state: Reader,
+        topics: Arc<Topics>,
+        now_ms: i64,
+    ) -> Result<Rest, Failure> {
+        let applied = state.applied();
+        let settings = Arc::clone(&topics);
+        let find = move || retention::next_expiry_ms(&state, &settings);
+        let expiry_ms = self.sweep_on_disk(find).await.map_err(unreadable)?;
+        Ok(Rest { applied, topics, times_ms: now_ms..expiry_ms })
     }
 
     async fn trim(&self, leader: &Leader, state: &Reader) -> Result<(), Failure> {

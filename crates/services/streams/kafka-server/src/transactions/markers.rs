@@ -2,11 +2,12 @@
 
 use crate::Streams;
 use crate::limits::{MARKER_RETRY_DELAY, ORPHAN_SWEEP_INTERVAL};
+use crate::streams::unreadable;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use std::collections::BTreeSet;
 use synod_access::Failure;
-use synod_consensus::GroupId;
+use synod_consensus::{GroupId, LogIndex};
 use synod_kafka_rules::transactions::{self, Ending};
 use synod_mvcc::{Marker, PartitionCommand, Reader};
 use synod_service::Leader;
@@ -77,16 +78,33 @@ impl Streams {
 
     /// Aborts the transactions that the service group does not know, until it is dropped. A restore or a recovery leaves such.
     pub(crate) async fn abort_orphans(&self, leader: &Leader) {
+        let mut settled = None;
         loop {
             self.clock().sleep(ORPHAN_SWEEP_INTERVAL).await;
-            if let Err(failure) = self.abort_present_orphans(leader).await {
+            if let Err(failure) = self.abort_present_orphans(leader, &mut settled).await {
                 debug!(group = %leader.group(), "cannot look for unknown transactions now: {failure}");
             }
         }
     }
 
-    async fn abort_present_orphans(&self, leader: &Leader) -> Result<(), Failure> {
-        let mut markers = self.confirmed_orphans(leader.access().reader_now()?).await?;
+    /// `settled` is the last state that had no open transaction. It is not read again.
+    async fn abort_present_orphans(
+        &self,
+        leader: &Leader,
+        settled: &mut Option<LogIndex>,
+    ) -> Result<(), Failure> {
+        let data = leader.access().reader_now()?;
+        if *settled == Some(data.applied()) {
+            return Ok(());
+        }
+        let state = data.clone();
+        let partitions =
+            self.sweep_on_disk(move || state.partitions()).await.map_err(unreadable)?;
+        if partitions.iter().all(|(_, partition)| partition.first_open.is_none()) {
+            *settled = Some(data.applied());
+            return Ok(());
+        }
+        let mut markers = self.confirmed_orphans(data).await?;
         if markers.is_empty() {
             return Ok(());
         }
