@@ -7,7 +7,7 @@
 //! # Invariants
 //! - A change of a row has no effect if the row was changed since it was read.
 //! - A repair changes only rows of the wrong length or with a removed member, and all of them at once: writers need full rows.
-//! - A plan moves at most [`SLOTS_MOVING_MAX`] rows at a time.
+//! - A plan moves at most [`SLOTS_MOVING_MAX`] rows at a time. Without a plan, rows that are whole move only while there are no chunks.
 
 use crate::GroupRecords;
 use crate::record::{read_stores, write_stores};
@@ -136,6 +136,28 @@ impl SlotTable {
         members: &BTreeSet<StoreId>,
     ) -> Option<Command> {
         self.change(self.moves(records, members).take(SLOTS_MOVING_MAX).collect())
+    }
+
+    /// The command that moves all slots at once if an open member has none. It is for a cluster that has no chunks yet, in which
+    /// that costs nothing.
+    #[must_use]
+    pub fn include_new_members(
+        &self,
+        records: &GroupRecords,
+        members: &BTreeSet<StoreId>,
+    ) -> Option<Command> {
+        self.without_slots(records, members).next()?;
+        self.change(self.moves(records, members).collect())
+    }
+
+    /// The open members that no row names, so that they store no files.
+    pub fn without_slots(
+        &self,
+        records: &GroupRecords,
+        members: &BTreeSet<StoreId>,
+    ) -> impl Iterator<Item = StoreId> {
+        let has_none = |store: &StoreId| !self.rows.iter().any(|row| row.holders.contains(store));
+        open_members(records, members).into_iter().filter(has_none)
     }
 
     /// The slots that a plan has yet to move, with their new rows; none while too few members are open.
@@ -341,6 +363,16 @@ mod tests {
         assert_eq!(held(&meta, 2), 0);
         assert!(meta.apply(&set_away(StoreId(3), true)));
         assert_eq!(table(&meta).next_moves(&records(&meta), &members(4)), None, "too few are left");
+    }
+
+    #[test]
+    fn new_members_can_get_their_share_in_one_step() {
+        let mut meta = created(3);
+        let include = |meta: &Meta| table(meta).include_new_members(&records(meta), &members(5));
+        let change = include(&meta).unwrap();
+        moved_by(&mut meta, &change);
+        assert!((1..=5).all(|store| held(&meta, store).abs_diff(FEW * 3 / 5) <= 1));
+        assert_eq!(include(&meta), None);
     }
 
     #[test]

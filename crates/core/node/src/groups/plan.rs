@@ -51,7 +51,8 @@ impl NodeHandle {
             Some(table) => match table.next_repairs(&records, &members) {
                 // Repairs wait for no member.
                 Some(repairs) => Some(repairs),
-                None if !has_plan => None,
+                None if !has_plan && has_store_notes(&meta).map_err(unreadable)? => None,
+                None if !has_plan => table.include_new_members(&records, &members),
                 None if have_fetched(&meta, &table, &reachable).map_err(unreadable)? => {
                     table.next_moves(&records, &members)
                 }

@@ -10,7 +10,7 @@ use futures::future::join_all;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use synod_access::{Access, Member};
-use synod_catalog::{ChunkLayout, StoreFacts, has_store_notes};
+use synod_catalog::{ChunkLayout, GroupRecords, SlotTable, StoreFacts, has_store_notes};
 use synod_consensus::StoreId;
 use synod_files_rules::{Blob, Counts, Name, RecordCheck};
 
@@ -123,6 +123,17 @@ impl Files {
             return Ok(None);
         }
         Ok(Some(self.shared.cluster.placement()?.layout(&meta)?))
+    }
+
+    /// The names of the members that could store files, and have no share of them.
+    pub fn members_without_share(&self) -> Result<Vec<String>, Error> {
+        let meta = self.shared.cluster.meta_state()?;
+        let Some(table) = SlotTable::read(&meta)? else { return Ok(Vec::new()) };
+        let mut members = self.members_by_name();
+        let stores = members.iter().map(|member| StoreId(member.id)).collect();
+        let idle: Vec<_> = table.without_slots(&GroupRecords::read(&meta)?, &stores).collect();
+        members.retain(|member| idle.contains(&StoreId(member.id)));
+        Ok(members.into_iter().map(|member| member.name).collect())
     }
 
     /// The state of all stores. For administrators; works without a majority, too.

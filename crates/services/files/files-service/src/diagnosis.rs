@@ -1,12 +1,13 @@
-//! Buckets that reach their quota, or keep data that listings do not show.
+//! Buckets that reach their quota or keep data that listings do not show, and members that store no files.
 
 use synod_access::FindingKind;
 use synod_files_server::{Rule, Usage};
-use synod_service::Finding;
 use synod_service::diagnosis::{Ranked, Span, about, advice, mebibytes, naming, roughly, worst};
+use synod_service::{Finding, list};
 
 const BUCKET_NEARLY_FULL: FindingKind = FindingKind::new("bucket-nearly-full");
 const UPLOADS_ABANDONED: FindingKind = FindingKind::new("uploads-abandoned");
+const MEMBERS_WITHOUT_FILES: FindingKind = FindingKind::new("members-without-files");
 const VERSIONS_PILING_UP: FindingKind = FindingKind::new("versions-piling-up");
 
 /// The percentages of its quota from which a bucket is nearly full, as for a key space, and from which most uploads fail.
@@ -39,6 +40,15 @@ pub(crate) fn find(buckets: &[BucketFacts], span: Span) -> Vec<Finding> {
         worst(buckets.iter().filter_map(old_versions)),
     ]
     .concat()
+}
+
+/// A member that joins a cluster with files gets its share only from an operator's plan.
+pub(crate) fn without_share(members: Vec<String>) -> Option<Finding> {
+    let evidence = format!("No chunks belong on {}.", list(members)?);
+    let text = "A member stores no files, so its disks stay empty while the others fill.";
+    let remedy = "Look at the plan, and carry it out with `synod cluster apply`.";
+    let finding = about(MEMBERS_WITHOUT_FILES, String::new(), text, evidence);
+    Some(advice(finding.remedy(remedy, &["cluster", "plan"])))
 }
 
 /// Whether a bucket needs a rule that expires its old versions.

@@ -30,7 +30,12 @@ pub(super) async fn findings(files: &Files, asked: Examination<'_>) -> Vec<Findi
             let _ = add_details(files, asked.node, bucket).await;
         }
     }
-    diagnosis::find(&all, asked.span())
+    let mut findings = diagnosis::find(&all, asked.span());
+    if !all.is_empty() {
+        let members = files.members_without_share().unwrap_or_default();
+        findings.extend(diagnosis::without_share(members));
+    }
+    findings
 }
 
 async fn add_details(files: &Files, node: &Access, bucket: &mut BucketFacts) -> Result<(), Error> {
