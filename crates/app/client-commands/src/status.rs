@@ -37,8 +37,8 @@ Each endpoint reports its own state and serves a linearizable read, which needs 
 members. Its health is `ok` only if that read succeeds, no alarm is raised, every key space is
 usable, and all endpoints belong to one cluster.
 
-The rows come with warnings on the standard error if a member is not complete or has a critical
-problem, if files are lost, or if a restore is pending. Before you stop or replace a member, use
+The rows come with warnings on the standard error if a member is not complete, has a critical
+problem or a failed disk, if files are lost, or if a restore is pending. Before you stop or replace a member, use
 `synod member check`.
 
 Exit code 3: an endpoint is unreachable, or its health is not `ok`. Findings do not change the exit
@@ -142,7 +142,7 @@ async fn ask(channel: UserChannel, timeout: Duration) -> Result<Response<Health>
     Ok(Response::new(Health { consensus, status, problems, files, cluster }))
 }
 
-/// Why a member is not complete, and its critical problems.
+/// Why a member is not complete, its critical problems, and its failed disks.
 fn findings_on(id: u64, cluster: &monitoring::HealthResponse) -> Vec<String> {
     let Some(member) = cluster.members.iter().find(|member| member.id == id) else {
         return Vec::new();
@@ -150,8 +150,9 @@ fn findings_on(id: u64, cluster: &monitoring::HealthResponse) -> Vec<String> {
     let gaps = member.verdict.iter().filter(|verdict| !verdict.gaps.is_empty());
     let gaps =
         gaps.map(|it| format!("Member {} is not complete: {}.", member.name, it.gaps.join("; ")));
-    let critical = cluster.findings.iter().filter(|it| it.is_critical && it.member == member.name);
-    gaps.chain(critical.map(|it| it.text.clone())).map(|text| readable(text.as_bytes())).collect()
+    let own = cluster.findings.iter().filter(|it| it.member == member.name);
+    let serious = own.filter(|it| it.is_critical || it.kind == "files-disk-failed");
+    gaps.chain(serious.map(|it| it.text.clone())).map(|text| readable(text.as_bytes())).collect()
 }
 
 /// Adds the key spaces that each endpoint reports as unusable.

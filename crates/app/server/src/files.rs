@@ -24,7 +24,7 @@ pub(crate) struct FilesFlags {
     /// Directories for the chunks of files, each on a disk of its own, separated by commas. The
     /// node adds those that it does not know; only `synod disk remove` takes one away [default:
     /// chunks/ in the data directory]
-    #[arg(long, value_parser = disk_path, value_delimiter = ',', value_name = "DIRECTORIES")]
+    #[arg(long, value_parser = |path: &str| disk_path(path.trim()), value_delimiter = ',', value_name = "DIRECTORIES")]
     files_disks: Vec<PathBuf>,
 
     /// Free space of a disk, in bytes, below which it gets no more chunks of files, so that the

@@ -141,9 +141,7 @@ impl Machine {
         let flags = MachineFlags { address: Some(host), ..flags.clone() };
         let machine = Self::of_config(flags, directories, config)?;
         check_ports(&machine.plan).map_err(|text| {
-            Problem::Refused(format!(
-                "{text}. Here, write that as --set FLAG=URL, or change --address"
-            ))
+            Problem::Refused(format!("{text}. Here, write that as --set FLAG=URL"))
         })?;
         Ok(machine)
     }

@@ -202,7 +202,8 @@ fn still_needed(risk: &str) -> Problem {
     Problem::Refused(format!(
         "the member is still needed: {risk}. Start it if you can, and repeat the command once \
          `synod cluster health` shows that the others are complete. If its disk is lost for good, \
-         --force removes it, and what only it had is lost"
+         --force removes it, and what only it had is lost. Keep its disks with files, if they are \
+         intact, and start its replacement with them"
     ))
 }
 

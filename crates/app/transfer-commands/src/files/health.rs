@@ -62,8 +62,10 @@ const SILENT: Finding = (
     "no response from {}: start it, or replace it with `synod member replace`; without a majority, see `synod recover`",
 );
 
-const UNREACHABLE: Finding =
-    (|store| store.condition() == Condition::Unreachable, "{} cannot use its disk: see its log");
+const UNREACHABLE: Finding = (
+    |store| store.condition() == Condition::Unreachable,
+    "no disk for files works on {}: see `synod disk list`, and the log",
+);
 
 const MISSING: Finding = (
     |store| store.missing + store.damaged > store.lost,

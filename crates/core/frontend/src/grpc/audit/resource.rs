@@ -6,7 +6,7 @@ use prost_reflect::{DynamicMessage, Kind, ReflectMessage, Value};
 use std::fmt::Write;
 
 /// The fields that name something. No other field is ever written: it could hold a secret or a value.
-const NAMES: [&str; 39] = [
+const NAMES: [&str; 43] = [
     "ID",
     "id",
     "isLearner",
@@ -46,6 +46,10 @@ const NAMES: [&str; 39] = [
     "groups",
     "blocks_public_access",
     "keeps_versions",
+    "member",
+    "path",
+    "adopt",
+    "force",
 ];
 
 /// The longest text, in bytes. It has every name that people choose, and the first keys of a transaction.

@@ -279,7 +279,7 @@ async fn remove(shared: &Arc<Shared>, path: &str, forces: bool) -> Result<(), Di
         let reason = if shared.options.disks.contains(&path) {
             "it is not in use. Take it out of --files-disks, and restart the node"
         } else {
-            "the member has no such disk. See `synod disk list`"
+            "the member has no such disk. Write the path as `synod disk list` shows it"
         };
         return Err(DiskError::Refused(reason.into()));
     };

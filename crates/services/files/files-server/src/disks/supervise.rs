@@ -30,6 +30,8 @@ use tracing::{info, warn};
 const REST: Backoff = Backoff { min: DISK_PROBE_INTERVAL, max: DISK_REST_MAX };
 
 const NOT_MOUNTED: &str = "its directory is empty, so the disk is probably not mounted";
+const IS_EMPTY: &str =
+    "an empty file system is mounted there: `synod disk add` takes it in its place";
 
 /// Runs until it is dropped.
 pub(super) async fn supervise_all(shared: &Arc<Shared>, failure: &Failure) {
@@ -135,7 +137,7 @@ impl<'a> Supervisor<'a> {
                 .map_err(io::Error::other)
         });
         tokio::select! {
-            opened = opened => opened.map_err(|error| error.to_string()),
+            opened = opened => opened.map_err(|error| explain(error.to_string())),
             cause = self.guard.watch() => Err(cause),
         }
     }
@@ -163,8 +165,8 @@ impl<'a> Supervisor<'a> {
             subject: path.to_string(),
             is_critical: false,
             text: format!("Its disk {path} is out of service: {cause}."),
-            remedy: "The member fetches those chunks onto its other disks. Mount or repair the disk, and it returns \
-                     by itself. Otherwise run `synod disk add` for a new one in its place, or `synod disk remove`.",
+            remedy: "The member fetches those chunks onto its other disks, if it has any. Mount or repair the disk, and it \
+                     returns by itself. Otherwise run `synod disk add` for a new one in its place, or `synod disk remove`.",
         });
         if self.disk.take().is_none() {
             return DISK_PROBE_INTERVAL;
@@ -252,16 +254,17 @@ fn locate(shared: &Shared, id: DiskId, entry: &Entry, guard: &Arc<Guard>) -> io:
 }
 
 fn unmarked(path: &Path) -> io::Error {
-    io::Error::other(if directory::has_store(path) { "its marker is gone" } else { NOT_MOUNTED })
+    if directory::has_store(path) {
+        return io::Error::other("its marker is gone");
+    }
+    let is_mounted = directory::is_mount_point(path).unwrap_or(false);
+    io::Error::other(if is_mounted { IS_EMPTY } else { NOT_MOUNTED })
 }
 
 /// If the disk at `path` is another one of this member, the list follows. Returns why the expected one cannot be opened now.
 fn follow_other_disk(shared: &Shared, marker: Marker, path: &Path) -> io::Error {
     if !shared.disks.list().disks.contains_key(&marker.disk) {
-        let Marker { cluster, member, .. } = marker;
-        return io::Error::other(format!(
-            "another disk is there, of member {member:x} of cluster {cluster:x}"
-        ));
+        return io::Error::other(format!("another disk is there, of {}", owner_of(shared, marker)));
     }
     if shared.store.disk(marker.disk).is_some() {
         return io::Error::other("another disk of this member is mounted there, too");
@@ -271,6 +274,24 @@ fn follow_other_disk(shared: &Shared, marker: Marker, path: &Path) -> io::Error 
         Ok(()) => io::Error::other("it has changed its path"),
         Err(error) => error,
     }
+}
+
+fn owner_of(shared: &Shared, Marker { cluster, member, .. }: Marker) -> String {
+    if !clusters(shared).contains(&cluster) {
+        return format!("the cluster {cluster:x}");
+    }
+    match shared.cluster.meta.members().into_iter().find(|it| it.id == member) {
+        Some(owner) => format!("the member {}", owner.name),
+        None => format!("the former member {member:x}"),
+    }
+}
+
+/// Says what to do about a lack of rights, whichever file has met it.
+fn explain(cause: String) -> String {
+    if cause.contains("Permission denied") {
+        return format!("{cause}: give the directory and all its files to the node's user");
+    }
+    cause
 }
 
 /// `chunks/` has no marker, so that another member can take it over. Only its being a mount point is remembered.
