@@ -211,12 +211,16 @@ impl Work {
     }
 
     fn read_chunk(&mut self, group: GroupId, session: u64, number: u64, after: &Bytes) {
-        let Some(source) = self.sending.get_mut(&(group, session)) else { return };
+        let dropped = Input::ChunkDropped { from: None, session };
+        let Some(source) = self.sending.get_mut(&(group, session)) else {
+            return self.complete(group, dropped);
+        };
         let part = match source.chunk(after) {
             Ok(part) => part,
             Err(error) => {
                 // Its receiver gets no more chunks, and asks again.
                 self.sending.remove(&(group, session));
+                self.complete(group, dropped);
                 return warn!(%group, "cannot read a snapshot: {error}");
             }
         };
@@ -265,10 +269,15 @@ impl Work {
     ) -> Result<(), StateError> {
         let spare_bytes = self.thread.engines.space().map_or(u64::MAX, |space| space.spare_bytes());
         let bytes_max = self.thread.engine_bytes_max;
-        let Some(receiving) = self.session(group, from, session) else { return Ok(()) };
+        let dropped = Input::ChunkDropped { from: Some(from), session };
+        let Some(receiving) = self.session(group, from, session) else {
+            self.complete(group, dropped);
+            return Ok(());
+        };
         keep_memory_bounded(&*receiving.engine, bytes_max)?;
         if spare_bytes < receiving.engine.unflushed_bytes() + chunk.len() as u64 {
-            // The group gives the session up when it gets no answer, and begins again.
+            // The group gives the session up after a while, and begins again.
+            self.complete(group, dropped);
             warn!(%group, "the disk has no room for a snapshot; make room, or enlarge the disk");
             if let Some(replica) = self.thread.status.group(group) {
                 replica.note_no_room_to_catch_up();

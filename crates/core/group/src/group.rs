@@ -177,6 +177,7 @@ impl<C: Consensus> Group<C> {
             Input::ChunkWritten { from, session, number, accepted, request } => {
                 self.chunk_written(from, session, number, accepted, request);
             }
+            Input::ChunkDropped { from, session } => self.chunk_dropped(from, session),
             Input::InstallReady { from, session, generation } => {
                 self.install_ready(from, session, generation);
             }

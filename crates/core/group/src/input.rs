@@ -143,6 +143,13 @@ pub enum Input {
         /// How to ask for the next chunk, if not as the sender has said.
         request: Option<Bytes>,
     },
+    /// The host will not read or write the chunk that it was asked for. The session then ends as an idle one.
+    ChunkDropped {
+        /// The sender of the snapshot; `None` if that is this member.
+        from: Option<StoreId>,
+        /// The session.
+        session: u64,
+    },
     /// Answers [`SnapshotEffect::Finish`](crate::SnapshotEffect::Finish): the whole state is
     /// durable under `generation`.
     InstallReady {

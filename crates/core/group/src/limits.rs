@@ -65,9 +65,13 @@ pub const PAUSED_APPEND_BYTES_MAX: usize = 64 << 20;
 /// behind the chunks of snapshots.
 pub const FOLLOWER_SILENCE_ELECTION_TIMEOUTS: u32 = 4;
 
-/// A receiver that makes a snapshot durable reminds the sender of it after this many election timeouts. A leader waits for four.
+/// A receiver that writes a chunk, or makes a snapshot durable, reminds the sender of it after this many election timeouts. A leader waits for four.
 pub const SNAPSHOT_REMINDER_ELECTION_TIMEOUTS: u32 = 3;
 
 /// It does so at most this often: for five minutes with the default timeouts. Its disk may hang, and the sender frees no space
 /// that the snapshot reads.
 pub const SNAPSHOT_REMINDERS_MAX: u32 = 200;
+
+/// A sender that is still reading a chunk says so to this many repeated requests: also for five minutes. Reading takes seconds
+/// where the engine has to skip millions of deleted records.
+pub const SLOW_READ_NOTICES_MAX: u32 = 600;

@@ -165,6 +165,9 @@ fn put_input(out: &mut Writer, input: &Input) {
             out.u64(from.0).varint(*session).varint(*number).bool(*accepted);
             request.iter().for_each(|request| _ = out.bytes(request));
         }
+        Input::ChunkDropped { from, session } => {
+            out.u8(25).u64(from.unwrap_or(StoreId::NONE).0).varint(*session);
+        }
         Input::InstallReady { from, session, generation } => {
             out.u8(14).u64(from.0).varint(*session).bool(generation.is_some());
             out.varint(generation.unwrap_or_default());
@@ -270,6 +273,10 @@ fn get_input(input: &mut Reader) -> Result<Input, DecodeError> {
             let (known, generation) = (input.bool()?, input.varint()?);
             Input::InstallReady { from, session, generation: known.then_some(generation) }
         }
+        25 => Input::ChunkDropped {
+            from: Some(StoreId(input.u64()?)).filter(|from| *from != StoreId::NONE),
+            session: input.varint()?,
+        },
         15 => Input::Transfer {
             request: RequestId(input.varint()?),
             to: StoreId(input.u64()?),

@@ -4,7 +4,9 @@
 //! receiver is never flooded. A session belongs to one view on one store: with another sender, or
 //! the same one after a restart, the transfer starts over.
 
-use crate::limits::{CHUNK_ATTEMPTS_MAX, CHUNK_RETRY, SNAPSHOT_REMINDERS_MAX};
+use crate::limits::{
+    CHUNK_ATTEMPTS_MAX, CHUNK_RETRY, SLOW_READ_NOTICES_MAX, SNAPSHOT_REMINDERS_MAX,
+};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -30,12 +32,21 @@ pub(crate) struct Session {
     sent_chunks: u64,
     /// The total size of those chunks.
     pub(crate) sent_bytes: u64,
+    /// While the host reads a chunk: how often the receiver has asked again.
+    pub(crate) repeated_fetches: Option<u32>,
 }
 
 impl Session {
     /// The index of the snapshot, or a lower one until that is known.
     pub(crate) fn index(&self) -> LogIndex {
         self.meta.as_ref().map_or(self.applied, |meta| meta.index)
+    }
+
+    /// Notes a request for a chunk. Returns whether to tell the receiver that the host is still reading.
+    pub(crate) fn note_fetch(&mut self) -> bool {
+        let repeated = self.repeated_fetches.map_or(0, |count| count.saturating_add(1));
+        self.repeated_fetches = Some(repeated);
+        (1..=SLOW_READ_NOTICES_MAX).contains(&repeated)
     }
 
     pub(crate) fn count_chunk(&mut self, number: u64, bytes: usize) {
@@ -72,8 +83,15 @@ impl OutgoingSnapshots {
     pub(crate) fn begin(&mut self, to: StoreId, applied: LogIndex, now: Instant) -> u64 {
         let number = self.next_session;
         self.next_session += 1;
-        let session =
-            Session { to, meta: None, active_at: now, applied, sent_chunks: 0, sent_bytes: 0 };
+        let session = Session {
+            to,
+            meta: None,
+            active_at: now,
+            applied,
+            sent_chunks: 0,
+            sent_bytes: 0,
+            repeated_fetches: None,
+        };
         self.sessions.insert(number, session);
         number
     }
@@ -188,6 +206,7 @@ impl IncomingSnapshot {
         if awaited {
             self.phase = Phase::Writing { resume, last };
             self.active_at = now;
+            self.reminders = 0;
         }
         awaited
     }
@@ -212,13 +231,27 @@ impl IncomingSnapshot {
         Next::Fetch
     }
 
-    /// Returns when to ask for the last chunk again, so that the sender keeps the session and its log. Making a large state
-    /// durable can take longer than a session may be idle.
+    /// Returns when to ask for the last chunk again, so that the sender keeps the session and its log. Removing what an earlier
+    /// attempt has left, or making a large state durable, can take longer than a session may be idle.
     pub(crate) fn remind_at(&self, interval: Duration) -> Instant {
         match self.phase {
             _ if self.reminders >= SNAPSHOT_REMINDERS_MAX => Instant::NEVER,
-            Phase::Finishing | Phase::Installing { .. } => self.active_at.after(interval),
-            Phase::Fetching { .. } | Phase::Writing { .. } | Phase::CatchingUp => Instant::NEVER,
+            Phase::Writing { .. } | Phase::Finishing | Phase::Installing { .. } => {
+                self.active_at.after(interval)
+            }
+            Phase::Fetching { .. } | Phase::CatchingUp => Instant::NEVER,
+        }
+    }
+
+    /// Lets the session become idle.
+    pub(crate) fn end_reminders(&mut self) {
+        self.reminders = SNAPSHOT_REMINDERS_MAX;
+    }
+
+    /// Notes that the sender is still reading the chunk that was asked for.
+    pub(crate) fn note_slow_read(&mut self, now: Instant) {
+        if matches!(self.phase, Phase::Fetching { .. }) {
+            self.active_at = now;
         }
     }
 

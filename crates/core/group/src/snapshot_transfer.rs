@@ -1,7 +1,7 @@
 //! Snapshot transfers between two members of a group.
 
 use crate::limits::{SNAPSHOT_IDLE_ELECTION_TIMEOUTS, SNAPSHOT_REMINDER_ELECTION_TIMEOUTS};
-use crate::snapshot_sessions::{IncomingSnapshot, Next, Phase};
+use crate::snapshot_sessions::{IncomingSnapshot, Next, Phase, Session};
 use crate::{Consensus, Damage, Group, GroupMessage, SnapshotEffect};
 use bytes::Bytes;
 use std::time::Duration;
@@ -52,12 +52,23 @@ impl<C: Consensus> Group<C> {
         number: u64,
         after: Bytes,
     ) {
-        let open = self.outgoing.touch(session, from, self.now).is_some_and(|it| it.meta.is_some());
-        if open {
-            self.replica.on_snapshot_moving(self.now, from);
-            self.snapshot_effect(SnapshotEffect::ReadChunk { session, number, after });
-        } else {
-            self.send(from, GroupMessage::SnapshotGone { session });
+        let meta = self.outgoing.touch(session, from, self.now).and_then(|it| it.meta.clone());
+        let Some(meta) = meta else {
+            return self.send(from, GroupMessage::SnapshotGone { session });
+        };
+        self.replica.on_snapshot_moving(self.now, from);
+        self.snapshot_effect(SnapshotEffect::ReadChunk { session, number, after });
+        if self.outgoing.get_mut(session).is_some_and(Session::note_fetch) {
+            // It says that the host is still reading. Older releases ignore it.
+            self.send(from, GroupMessage::SnapshotOffer { session, meta });
+        }
+    }
+
+    pub(crate) fn chunk_dropped(&mut self, from: Option<StoreId>, session: u64) {
+        if let Some(from) = from {
+            self.incoming_of(from, session).into_iter().for_each(IncomingSnapshot::end_reminders);
+        } else if let Some(open) = self.outgoing.get_mut(session) {
+            open.repeated_fetches = None;
         }
     }
 
@@ -71,6 +82,7 @@ impl<C: Consensus> Group<C> {
     ) {
         if let Some(open) = self.outgoing.get_mut(session) {
             open.count_chunk(number, chunk.len());
+            open.repeated_fetches = None;
             let to = open.to;
             self.send(to, GroupMessage::SnapshotChunk { session, number, chunk, resume, last });
         }
@@ -104,10 +116,13 @@ impl<C: Consensus> Group<C> {
         if !is_rebuild && self.damage_of(self.config.consensus.store) == Some(Damage::Halted) {
             return;
         }
-        let idle_limit = self.idle_limit();
+        let (now, idle_limit) = (self.now, self.idle_limit());
+        if let Some(incoming) = self.incoming_of(from, session) {
+            return incoming.note_slow_read(now);
+        }
         if let Some(incoming) = &self.incoming {
-            let busy = self.now.since(incoming.active_at) < idle_limit;
-            if incoming.is(from, session) || incoming.is_finishing() || busy {
+            let busy = now.since(incoming.active_at) < idle_limit;
+            if incoming.is_finishing() || busy {
                 return;
             }
             self.abandon();
@@ -277,10 +292,8 @@ impl<C: Consensus> Group<C> {
         for session in self.outgoing.idle_for(limit, self.now) {
             self.close_session(session, None);
         }
-        let Some(incoming) = &self.incoming else { return };
-        if incoming.is_finishing() {
-            return self.remind_sender();
-        }
+        self.remind_sender();
+        let Some(incoming) = self.incoming.as_ref().filter(|it| !it.is_finishing()) else { return };
         if self.now.since(incoming.active_at) >= limit {
             self.give_up();
         } else if incoming.retry_at() <= self.now {
@@ -301,10 +314,11 @@ impl<C: Consensus> Group<C> {
         let limit = self.idle_limit();
         let outgoing = self.outgoing.oldest_activity().map_or(Instant::NEVER, |at| at.after(limit));
         let incoming = self.incoming.as_ref().map_or(Instant::NEVER, |incoming| {
+            let remind_at = incoming.remind_at(self.reminder_interval());
             if incoming.is_finishing() {
-                return incoming.remind_at(self.reminder_interval());
+                return remind_at;
             }
-            incoming.retry_at().min(incoming.active_at.after(limit))
+            remind_at.min(incoming.retry_at()).min(incoming.active_at.after(limit))
         });
         outgoing.min(incoming)
     }

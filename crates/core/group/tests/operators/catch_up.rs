@@ -58,15 +58,19 @@ impl Hosts {
 
     fn step(&mut self) {
         self.write_and_flush(true);
-        for (place, effect) in std::mem::take(&mut self.world.snapshots) {
-            if let Some(input) = self.carry_out(effect) {
-                self.world.handle(place, input);
-            }
-        }
+        self.carry_out_all();
         match self.finishing.take() {
             Some((0, input)) => self.world.handle(self.follower, input),
             Some((steps, input)) => self.finishing = Some((steps - 1, input)),
             None => {}
+        }
+    }
+
+    fn carry_out_all(&mut self) {
+        for (place, effect) in std::mem::take(&mut self.world.snapshots) {
+            if let Some(input) = self.carry_out(effect) {
+                self.world.handle(place, input);
+            }
         }
     }
 
@@ -111,6 +115,52 @@ fn one_snapshot_suffices_however_much_is_written_meanwhile() {
         assert_eq!(hosts.snapshots_begun, 1);
         assert!(hosts.applied(hosts.follower).next() >= hosts.applied(hosts.leader));
         assert_eq!((hosts.kept_entries(), hosts.backlog()), (0, None));
+        hosts.world.replays();
+    }
+}
+
+#[test]
+fn one_snapshot_suffices_if_a_host_needs_long_for_a_chunk() {
+    for is_sender_slow in [true, false] {
+        let mut hosts = Hosts::new(Protocol::Raft, 1 << 20);
+        (0..15).for_each(|_| hosts.step());
+        assert_eq!(hosts.snapshots_begun, 1);
+        let slow = if is_sender_slow { hosts.leader } else { hosts.follower };
+        let mut held = Vec::new();
+        for _ in 0..FINISH_STEPS {
+            hosts.write_and_flush(true);
+            held.extend(hosts.world.snapshots.extract_if(.., |(place, _)| *place == slow));
+            hosts.carry_out_all();
+        }
+        hosts.world.snapshots.splice(..0, held);
+        (0..400).for_each(|_| hosts.step());
+        assert_eq!(hosts.snapshots_begun, 1);
+        assert!(hosts.applied(hosts.follower).next() >= hosts.applied(hosts.leader));
+        hosts.world.replays();
+    }
+}
+
+#[test]
+fn a_session_whose_chunk_the_host_has_dropped_ends_soon() {
+    for is_sender in [true, false] {
+        let mut hosts = Hosts::new(Protocol::Raft, 1 << 20);
+        (0..15).for_each(|_| hosts.step());
+        for _ in 0..FINISH_STEPS {
+            hosts.write_and_flush(true);
+            for (place, effect) in std::mem::take(&mut hosts.world.snapshots) {
+                let input = match effect {
+                    SnapshotEffect::ReadChunk { session, .. } if is_sender => {
+                        Some(Input::ChunkDropped { from: None, session })
+                    }
+                    SnapshotEffect::WriteChunk { from, session, .. } if !is_sender => {
+                        Some(Input::ChunkDropped { from: Some(from), session })
+                    }
+                    other => hosts.carry_out(other),
+                };
+                input.into_iter().for_each(|input| hosts.world.handle(place, input));
+            }
+        }
+        assert!((2..=4).contains(&hosts.snapshots_begun), "{}", hosts.snapshots_begun);
         hosts.world.replays();
     }
 }
