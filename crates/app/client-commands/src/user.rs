@@ -2,6 +2,7 @@
 
 mod app;
 mod key;
+mod limit;
 
 pub(crate) use key::create_access_key;
 
@@ -85,6 +86,9 @@ pub enum User {
         /// Name of the role
         role: String,
     },
+    /// Limit a user's requests, bytes and connections, or print the limits
+    #[command(after_help = limit::HELP)]
+    Limit(limit::Limit),
     /// Manage the access keys with which S3's clients sign their requests
     #[command(subcommand)]
     Key(key::Key),
@@ -162,6 +166,7 @@ impl User {
                 cluster.call(Kind::Once, revoke).await?;
                 Ok(Report::default())
             }
+            Self::Limit(limit) => limit.run(cluster).await,
             Self::Key(command) => command.run(cluster).await,
         }
     }

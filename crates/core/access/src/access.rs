@@ -15,6 +15,7 @@ mod delegation;
 mod listener;
 mod request;
 mod transactions;
+mod user_limits;
 
 pub use listener::{Heard, Listener};
 pub use transactions::{Share, ShareFailure};

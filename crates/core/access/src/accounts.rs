@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use std::fmt;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 use synod_auth::Accounts;
 use synod_codec::DecodeError;
@@ -20,6 +20,8 @@ struct State {
     /// While everybody may do everything, the version with which their commands count as checked.
     /// [`CHECKS_NEEDED`] otherwise. It spares most clusters the lock.
     open: AtomicU64,
+    /// Whether any user has limits. It spares the requests of other clusters the lock.
+    has_limits: AtomicBool,
 }
 
 const CHECKS_NEEDED: u64 = u64::MAX;
@@ -27,7 +29,8 @@ const CHECKS_NEEDED: u64 = u64::MAX;
 impl Default for SharedAccounts {
     fn default() -> Self {
         let (accounts, version) = (RwLock::default(), watch::Sender::new(0));
-        Self(Arc::new(State { accounts, version, open: AtomicU64::new(0) }))
+        let (open, has_limits) = (AtomicU64::new(0), AtomicBool::new(false));
+        Self(Arc::new(State { accounts, version, open, has_limits }))
     }
 }
 
@@ -76,6 +79,7 @@ impl SharedAccounts {
             (false, _) => settings.version,
         };
         self.0.open.store(open, Ordering::Release);
+        self.0.has_limits.store(accounts.limits().next().is_some(), Ordering::Relaxed);
         self.0.version.send_if_modified(|version| {
             let newer = settings.version > *version;
             *version = settings.version.max(*version);
@@ -100,6 +104,12 @@ impl SharedAccounts {
     #[must_use]
     pub fn changed(&self) -> watch::Receiver<u64> {
         self.0.version.subscribe()
+    }
+
+    /// Whether any user has limits.
+    #[must_use]
+    pub fn has_limits(&self) -> bool {
+        self.0.has_limits.load(Ordering::Relaxed)
     }
 
     /// If everybody may do everything: how their commands count as checked.

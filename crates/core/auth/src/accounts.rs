@@ -7,7 +7,7 @@
 
 use crate::records::{self, Record};
 use crate::rights::Rights;
-use crate::{AccessKey, Grant, MasterSecret, Password};
+use crate::{AccessKey, Grant, MasterSecret, Password, UserLimits};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -82,6 +82,8 @@ pub struct Accounts {
     pub(crate) users: BTreeMap<String, User>,
     pub(crate) roles: BTreeMap<String, Role>,
     pub(crate) keys: BTreeMap<String, AccessKey>,
+    /// Only of users that have a limit.
+    pub(crate) limits: BTreeMap<String, UserLimits>,
     pub(crate) master_secret: Option<MasterSecret>,
     /// The rights of users, worked out when they are first needed.
     rights: BTreeMap<String, Arc<Rights>>,
@@ -158,6 +160,8 @@ impl Accounts {
             Record::Role(name, role) => self.set_role(name, role),
             Record::Key(id, Some(key)) => drop(self.keys.insert(id, key)),
             Record::Key(id, None) => drop(self.keys.remove(&id)),
+            Record::Limits(user, Some(limits)) => drop(self.limits.insert(user, limits)),
+            Record::Limits(user, None) => drop(self.limits.remove(&user)),
             Record::MasterSecret(secret) => self.master_secret = secret,
         }
         Ok(true)

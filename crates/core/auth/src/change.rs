@@ -7,7 +7,8 @@ use crate::accounts::{Accounts, ROOT, Role, Settings, User};
 use crate::limits::{ACCESS_KEYS_MAX, NAME_BYTES_MAX};
 use crate::records;
 use crate::{
-    AccessKey, FilesRefusal, Grant, MasterSecret, Password, Realm, Resource, StreamsRefusal,
+    AccessKey, FilesRefusal, Grant, LimitsRefusal, LimitsUpdate, MasterSecret, Password, Realm,
+    Resource, StreamsRefusal,
 };
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -26,7 +27,7 @@ pub enum Change {
         /// The password.
         password: Option<Password>,
     },
-    /// Delete a user, and the user's access keys.
+    /// Delete a user, and the user's access keys and limits.
     DeleteUser {
         /// The name.
         name: String,
@@ -95,6 +96,13 @@ pub enum Change {
         /// Its id.
         id: String,
     },
+    /// Change the limits of a user. It needs cluster version 5.
+    SetLimits {
+        /// The user.
+        user: String,
+        /// The new values.
+        update: LimitsUpdate,
+    },
     /// Create the user `root` with all rights, and enable authentication. Only the first change of a cluster
     /// may be this one.
     Found {
@@ -145,6 +153,8 @@ pub enum ChangeRefusal {
     Files(FilesRefusal),
     /// A rule about rights to topics and consumer groups.
     Streams(StreamsRefusal),
+    /// A rule about the limits of users.
+    Limits(LimitsRefusal),
 }
 
 /// Records to write; `None` deletes one.
@@ -251,6 +261,7 @@ impl Change {
             | Self::GrantRole { .. }
             | Self::AddRole { .. }
             | Self::AddKey { .. }
+            | Self::SetLimits { .. }
             | Self::Disable => false,
             // It may replace a wider right.
             Self::GrantRight { .. }
@@ -289,7 +300,8 @@ impl Change {
                 }
                 accounts.expect_user(name)?;
                 let keys = accounts.keys_of(name).map(|(id, _)| key_write(id, None));
-                return Ok(Some(keys.chain([user_write(name, None)]).collect()));
+                let limits = accounts.limits_of(name).map(|_| (records::limits_key(name), None));
+                return Ok(Some(keys.chain(limits).chain([user_write(name, None)]).collect()));
             }
             Self::SetPassword { name, password } => {
                 let mut user = accounts.expect_user(name)?;
@@ -360,6 +372,18 @@ impl Change {
             Self::DeleteKey { id } => {
                 accounts.key(id).ok_or(ChangeRefusal::Files(FilesRefusal::KeyNotFound))?;
                 key_write(id, None)
+            }
+            Self::SetLimits { user, update } => {
+                accounts.expect_user(user)?;
+                let present = accounts.limits_of(user);
+                let limits = present.unwrap_or_default().updated(*update);
+                if limits == present {
+                    return Ok(None);
+                }
+                if user == ROOT {
+                    return Err(ChangeRefusal::Limits(LimitsRefusal::Root));
+                }
+                (records::limits_key(user), limits.as_ref().map(records::encode_limits))
             }
             Self::Found { password } => {
                 if accounts.settings != Settings::default() {

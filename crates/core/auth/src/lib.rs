@@ -31,6 +31,7 @@ mod rights;
 mod streams;
 mod token;
 mod transfer;
+mod user_limits;
 
 pub use access_key::{AccessKey, KeySecret, MasterSecret};
 pub use accounts::{Accounts, ROOT, Role, Settings, User};
@@ -47,3 +48,4 @@ pub use streams::{GroupUse, StreamsRefusal, TableUse, TopicUse};
 pub use synod_contract::access_key::{is_access_key_id, new_access_key_id};
 pub use token::{Token, TokenKey};
 pub use transfer::{ForeignRole, ForeignUser};
+pub use user_limits::{LimitsRefusal, LimitsUpdate, UserLimits};

@@ -4,7 +4,7 @@
 //! stops the node: it would otherwise decide by half of what is written.
 
 use crate::accounts::{Role, Settings, User};
-use crate::{AccessKey, Grant, MasterSecret, Password, Permission, Resource};
+use crate::{AccessKey, Grant, MasterSecret, Password, Permission, Resource, UserLimits};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use synod_codec::{DecodeError, Reader, Writer};
@@ -15,6 +15,7 @@ const SETTINGS: &str = "auth/settings";
 const USERS: &str = "auth/user/";
 const ROLES: &str = "auth/role/";
 const ACCESS_KEYS: &str = "auth/key/";
+const LIMITS: &str = "auth/limits/";
 const MASTER_SECRET: &str = "auth/master-secret";
 
 /// The first byte of every record.
@@ -33,6 +34,7 @@ pub(crate) enum Record {
     User(String, Option<User>),
     Role(String, Option<Role>),
     Key(String, Option<AccessKey>),
+    Limits(String, Option<UserLimits>),
     MasterSecret(Option<MasterSecret>),
 }
 
@@ -52,6 +54,10 @@ pub(crate) fn role_key(name: &str) -> Bytes {
 
 pub(crate) fn access_key_key(id: &str) -> Bytes {
     Bytes::from(format!("{ACCESS_KEYS}{id}"))
+}
+
+pub(crate) fn limits_key(user: &str) -> Bytes {
+    Bytes::from(format!("{LIMITS}{user}"))
 }
 
 pub(crate) fn master_secret_key() -> Bytes {
@@ -81,6 +87,8 @@ pub(crate) fn read(key: &[u8], value: Option<Bytes>) -> Result<Option<Record>, D
         Record::Role(name.to_owned(), fields.map(decode_role).transpose()?)
     } else if let Some(id) = key.strip_prefix(ACCESS_KEYS) {
         Record::Key(id.to_owned(), fields.map(decode_access_key).transpose()?)
+    } else if let Some(user) = key.strip_prefix(LIMITS) {
+        Record::Limits(user.to_owned(), fields.map(decode_limits).transpose()?)
     } else if key == MASTER_SECRET {
         Record::MasterSecret(fields.map(decode_master_secret).transpose()?)
     } else {
@@ -194,6 +202,23 @@ fn decode_access_key(mut fields: Reader) -> Result<AccessKey, DecodeError> {
     Ok(AccessKey { user, created_at, fingerprint })
 }
 
+pub(crate) fn encode_limits(limits: &UserLimits) -> Bytes {
+    let UserLimits { requests_per_second, bytes_per_second, connections } = *limits;
+    let mut out = Writer::new();
+    out.u8(FORM).varint(requests_per_second).varint(bytes_per_second).varint(connections);
+    out.into_bytes()
+}
+
+fn decode_limits(mut fields: Reader) -> Result<UserLimits, DecodeError> {
+    let limits = UserLimits {
+        requests_per_second: fields.varint()?,
+        bytes_per_second: fields.varint()?,
+        connections: fields.varint()?,
+    };
+    fields.finish()?;
+    Ok(limits)
+}
+
 pub(crate) fn encode_master_secret(secret: &MasterSecret) -> Bytes {
     let mut out = Writer::new();
     out.u8(FORM).raw(&secret.0);
@@ -276,7 +301,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn arbitrary_bytes_never_panic(value: Vec<u8>, key in "auth/(settings|user/a|role/b|key/c|master-secret|other)") {
+        fn arbitrary_bytes_never_panic(value: Vec<u8>, key in "auth/(settings|user/a|role/b|key/c|limits/d|master-secret|other)") {
             let value = [&[FORM][..], &value].concat();
             let _ = read(key.as_bytes(), Some(Bytes::from(value)));
         }

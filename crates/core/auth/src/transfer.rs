@@ -78,7 +78,9 @@ impl Accounts {
         let user = |(name, user)| (records::user_key(name), records::encode_user(user));
         let settings = (records::settings_key(), records::encode_settings(&settings));
         let key = |(id, key)| (records::access_key_key(id), records::encode_access_key(key));
-        let before_settings = self.keys().map(key).chain(self.roles().map(role));
+        let limits = |(user, limits)| (records::limits_key(user), records::encode_limits(limits));
+        let before_settings =
+            self.keys().map(key).chain(self.limits().map(limits)).chain(self.roles().map(role));
         before_settings.chain([settings]).chain(self.users().map(user)).collect()
     }
 

@@ -34,6 +34,9 @@ pub fn failure(failure: Failure) -> Status {
         Failure::Refused(Refused::Accounts(ChangeRefusal::Streams(reason))) => {
             streams_refused(reason)
         }
+        Failure::Refused(Refused::Accounts(ChangeRefusal::Limits(reason))) => {
+            status(Code::FailedPrecondition, &format!("synod: {reason}"), true)
+        }
         Failure::Refused(Refused::Members(MemberRefusal::HandOver(reason))) => {
             status(Code::FailedPrecondition, &format!("synod: {reason}"), true)
         }

@@ -7,7 +7,7 @@ use crate::members::unreadable;
 use std::sync::Arc;
 use synod_access::{Backend, Context, Failure, Refused, Unknown, draw};
 use synod_auth::{
-    Caller, Change, ChangeRefusal, FilesRefusal, Realm, StreamsRefusal, settings_key,
+    Caller, Change, ChangeRefusal, FilesRefusal, LimitsRefusal, Realm, StreamsRefusal, settings_key,
 };
 use synod_consensus::GroupId;
 use synod_group_host::read_key;
@@ -63,6 +63,7 @@ impl NodeHandle {
                 let denied = |reason| Failure::Refused(Refused::Denied(reason));
                 accounts.require_root(&caller).map_err(denied)?;
                 self.check_services(&change, copy.realm).map_err(refused)?;
+                self.check_limits(&change, copy.realm).map_err(refused)?;
                 change.decide(&accounts, seen, draw()?).map_err(refused)?
             };
             let Some(decision) = decided else {
@@ -84,6 +85,19 @@ impl NodeHandle {
             self.require_in_realm(copy.realm, required).await.map_err(unknown)?;
         }
         self.reach_accounts(&copy, changed_at).await
+    }
+
+    /// Refuses limits of users where they cannot be stored.
+    fn check_limits(&self, change: &Change, realm: Realm) -> Result<(), ChangeRefusal> {
+        if !matches!(change, Change::SetLimits { .. }) {
+            Ok(())
+        } else if realm != Realm::Cluster {
+            Err(ChangeRefusal::Limits(LimitsRefusal::KeySpace))
+        } else if self.cluster_version() < ClusterVersion::V5 {
+            Err(ChangeRefusal::Limits(LimitsRefusal::OldCluster))
+        } else {
+            Ok(())
+        }
     }
 
     /// Refuses access keys, and rights to files and streams, where there are no files and streams.

@@ -14,6 +14,11 @@ const COMMAND_BYTES: usize = 256 << 10;
 /// The commands that write accounts to group 0. Tokens of the cluster that they are from are invalid here.
 pub(crate) fn account_commands(realm: Realm, accounts: &Accounts) -> Result<Vec<Command>, Failure> {
     let (mut commands, mut change, mut bytes) = (Vec::new(), PutIfUnchanged::default(), 0);
+    let mut accounts = accounts.clone();
+    if realm != Realm::Cluster {
+        // The users of a key space have no limits, and its cluster may be too old to read any.
+        accounts.clear_limits();
+    }
     let mut records = accounts.founding_records(draw()?).into_iter().peekable();
     while let Some((key, value)) = records.next() {
         bytes += key.len() + value.len();

@@ -443,10 +443,11 @@ impl From<ChangeRefusal> for Error {
             ChangeRefusal::RoleNotFound => Self::RoleNotFound,
             ChangeRefusal::RoleNotGranted => Self::RoleNotGranted,
             ChangeRefusal::RightNotGranted => Self::PermissionNotGranted,
-            // `failure` has a text for each reason of the last two.
-            ChangeRefusal::Invalid | ChangeRefusal::Files(_) | ChangeRefusal::Streams(_) => {
-                Self::InvalidAuthMgmt
-            }
+            // `failure` has a text for each reason of the last three.
+            ChangeRefusal::Invalid
+            | ChangeRefusal::Files(_)
+            | ChangeRefusal::Streams(_)
+            | ChangeRefusal::Limits(_) => Self::InvalidAuthMgmt,
             ChangeRefusal::OldCluster => Self::UsersNeedUpgrade,
         }
     }

@@ -1,4 +1,4 @@
-//! Synod's own Access service: access keys for S3's clients, and the rights of roles to files, topics and consumer groups.
+//! Synod's own Access service: access keys for S3's clients, the limits of users, and the rights of roles to files, topics and consumer groups.
 
 use crate::errors::secret_needs_authentication;
 use bytes::Bytes;
@@ -7,7 +7,8 @@ use synod_api::etcdserverpb::ResponseHeader;
 use synod_api::synod::access::v1 as pb;
 use synod_api::synod::access::v1::stream_right::{Allowed, Kind};
 use synod_auth::{
-    AccessKey, Accounts, Change, FilesRefusal, Grant, Permission, Resource, new_access_key_id,
+    AccessKey, Accounts, Change, FilesRefusal, Grant, LimitsUpdate, Permission, Resource,
+    UserLimits, new_access_key_id,
 };
 use synod_etcd_server::{allowed_by, type_allowing};
 use synod_service::errors::{Error, failure, files_refused};
@@ -145,6 +146,34 @@ impl pb::access_server::Access for Access {
         let header = Some(header::without_revision(&call));
         Ok(Response::new(pb::ListRightsResponse { header, rights, stream_rights }))
     }
+
+    async fn set_limits(
+        &self,
+        request: Request<pb::SetLimitsRequest>,
+    ) -> Result<Response<pb::SetLimitsResponse>, Status> {
+        let (call, request) = self.0.admit(request)?;
+        let pb::SetLimitsRequest { user, requests_per_second, bytes_per_second, connections } =
+            request;
+        let update = LimitsUpdate { requests_per_second, bytes_per_second, connections };
+        let header = change(&call, Change::SetLimits { user, update }).await?;
+        Ok(Response::new(pb::SetLimitsResponse { header }))
+    }
+
+    async fn list_limits(
+        &self,
+        request: Request<pb::ListLimitsRequest>,
+    ) -> Result<Response<pb::ListLimitsResponse>, Status> {
+        let (call, pb::ListLimitsRequest { user }) = self.0.admit(request)?;
+        if call.access.user() == Some(&user) {
+            call.access.require_login().await.map_err(failure)?;
+        } else {
+            call.require_root().await?;
+        }
+        let limits = call.access.read_accounts(|accounts| limits(accounts, &user)).await;
+        let limits = limits.map_err(failure)?.ok_or(Error::UserNotFound)?;
+        let header = Some(header::without_revision(&call));
+        Ok(Response::new(pb::ListLimitsResponse { header, limits }))
+    }
 }
 
 /// Carries out a change, and returns the header of the response.
@@ -164,6 +193,21 @@ fn keys(accounts: &Accounts, user: &str) -> Option<Vec<pb::Key>> {
         return Some(accounts.keys().map(message).collect());
     }
     accounts.user(user).map(|_| accounts.keys_of(user).map(message).collect())
+}
+
+/// The limits of a user, or of all that have some if the name is empty; `None` if there is no such user.
+fn limits(accounts: &Accounts, user: &str) -> Option<Vec<pb::UserLimits>> {
+    let message = |(user, limits): (&str, &UserLimits)| pb::UserLimits {
+        user: user.to_owned(),
+        requests_per_second: limits.requests_per_second,
+        bytes_per_second: limits.bytes_per_second,
+        connections: limits.connections,
+    };
+    if user.is_empty() {
+        return Some(accounts.limits().map(message).collect());
+    }
+    accounts.user(user)?;
+    Some(vec![message((user, &accounts.limits_of(user).unwrap_or_default()))])
 }
 
 fn file_right(Grant { resource, permission }: &Grant) -> Option<pb::FileRight> {

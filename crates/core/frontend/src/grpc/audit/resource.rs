@@ -6,7 +6,7 @@ use prost_reflect::{DynamicMessage, Kind, ReflectMessage, Value};
 use std::fmt::Write;
 
 /// The fields that name something. No other field is ever written: it could hold a secret or a value.
-const NAMES: [&str; 43] = [
+const NAMES: [&str; 46] = [
     "ID",
     "id",
     "isLearner",
@@ -29,6 +29,9 @@ const NAMES: [&str; 43] = [
     "topic",
     "port",
     "quota_bytes",
+    "requests_per_second",
+    "bytes_per_second",
+    "connections",
     "endpoint",
     "bucket",
     "prefix",

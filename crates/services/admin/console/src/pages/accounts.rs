@@ -6,7 +6,7 @@ use crate::query::Link;
 use crate::view::{Cell, Page, Search, Section};
 use crate::visitor::Visitor;
 use crate::{shell, text};
-use synod_auth::{Accounts, Grant, Permission, ROOT, Resource};
+use synod_auth::{Accounts, Grant, Permission, ROOT, Resource, UserLimits};
 use synod_mvcc::{KeyRange, RangeEnd};
 use tokio::time::timeout;
 
@@ -23,7 +23,8 @@ pub(crate) async fn show(visitor: Visitor) -> Result<Page, Problem> {
     let rows = users.by_ref().take(PAGE_ROWS_MAX).map(|(name, user)| {
         let roles: Vec<String> = accounts.roles_of(user).map(str::to_owned).collect();
         let password = if user.password.is_some() { "yes" } else { "no" };
-        vec![Cell::data(name), Cell::names(&roles), Cell::plain(password)]
+        let limits = limits_in_words(accounts.limits_of(name).unwrap_or_default());
+        vec![Cell::data(name), Cell::names(&roles), Cell::plain(password), Cell::plain(limits)]
     });
     let list = match own.filter(|_| !is_root) {
         Some((name, _)) => visitor.command(&["user", "get"], shell::name(name)),
@@ -35,7 +36,11 @@ pub(crate) async fn show(visitor: Visitor) -> Result<Page, Problem> {
             "Authentication is disabled: every client may do everything.",
         )
         .search(Search::new("users", "Users and roles from the name", "from", from.as_bytes()))
-        .table(&["User", "Roles", "Password"], rows, "There are no such users.")
+        .table(
+            &["User", "Roles", "Password", "Limits on each member"],
+            rows,
+            "There are no such users.",
+        )
         .next("Next page", users.next().map(|it| link(it.0)))
         .command(list);
 
@@ -58,6 +63,17 @@ pub(crate) async fn show(visitor: Visitor) -> Result<Page, Problem> {
     let roles =
         if is_root { roles.command(visitor.command(&["role", "list"], Vec::new())) } else { roles };
     Ok(Page::new("users", "Users and roles").with(users).with(roles))
+}
+
+fn limits_in_words(limits: UserLimits) -> String {
+    let all = [
+        (limits.requests_per_second, "requests/s"),
+        (limits.bytes_per_second, "bytes/s"),
+        (limits.connections, "connections"),
+    ];
+    let set = all.into_iter().filter(|(limit, _)| *limit > 0);
+    let words: Vec<String> = set.map(|(limit, unit)| format!("{limit} {unit}")).collect();
+    if words.is_empty() { "none".to_owned() } else { words.join(", ") }
 }
 
 fn right(grant: &Grant) -> String {
