@@ -1,6 +1,6 @@
 //! Accepts the connections of every protocol, and drains them when the server stops.
 
-use crate::accounting::{CONNECT, Cause, Entry};
+use crate::accounting::{CONNECT, Cause, Entry, UserConnection};
 use crate::client_port::{ClientPort, RelayedClient};
 use crate::descriptors::{Admission, Sockets};
 use crate::limits::{
@@ -45,6 +45,7 @@ impl From<RelayedClient> for Accepted {
             certified_name: certified_name.map(Into::into),
             certified_subject: None,
             is_encrypted: stream.is_encrypted(),
+            connection: UserConnection::default(),
         });
         Self { stream, introduced }
     }
@@ -59,6 +60,7 @@ impl Accepted {
             certified_subject: self.stream.certified_subject().map(Into::into),
             address: self.address(),
             certified_name: self.stream.certified_name().map(Into::into),
+            connection: UserConnection::default(),
         };
         self.introduced.clone().unwrap_or_else(own)
     }

@@ -3,22 +3,30 @@
 //! A protocol describes each request in an [`Entry`]. The node adds it to two tables, one by client and one by object (`table.rs`), and
 //! keeps these tables in steps for an hour (`ledger.rs`). `synod top` and `synod doctor` read them as [`Accounts`].
 //!
+//! It also holds users to their limits: see [`Throttle`].
+//!
 //! # Invariants
 //! - The memory has a fixed bound, however many clients and names there are. Light rows are merged into more general ones, so the
 //!   totals stay right, and no row has a higher count than the true one.
 //! - Nothing runs while there are no requests.
 //! - Clients and objects never reach `/metrics`.
 
+mod buckets;
 mod entry;
+mod http_throttle;
 mod ledger;
+mod paced;
 mod report;
 mod table;
 #[cfg(test)]
 mod tests;
+mod throttle;
 
 pub use entry::{Cause, Entry, Object, Part, RequestError};
+pub use http_throttle::HttpThrottle;
 pub use ledger::KEPT_SECONDS;
 pub use report::{Accounts, Holding, Period, Row};
+pub use throttle::{Throttle, Throttled, UserConnection, WAIT_MAX};
 
 use crate::metrics::lock;
 use ledger::Ledger;
@@ -27,6 +35,7 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use synod_metrics::Text;
+use throttle::Throttles;
 
 /// The call under which a new connection counts.
 pub const CONNECT: &str = "connect";
@@ -45,6 +54,7 @@ struct NodeAccounts {
     ledger: Mutex<Ledger>,
     /// An entry ends with the last connection of its address.
     held: Mutex<BTreeMap<Holder, u64>>,
+    throttles: Throttles,
 }
 
 /// What clients keep open on a node.
@@ -69,7 +79,12 @@ pub struct Held {
 
 impl Default for NodeAccounts {
     fn default() -> Self {
-        Self { started: Instant::now(), ledger: Mutex::default(), held: Mutex::default() }
+        Self {
+            started: Instant::now(),
+            ledger: Mutex::default(),
+            held: Mutex::default(),
+            throttles: Throttles::default(),
+        }
     }
 }
 
@@ -128,6 +143,7 @@ impl Accounting {
                 text.sample(name, &[("kind", kind), ("protocol", protocol)], count);
             }
         }
+        self.node.throttles.write_metrics(text);
         let held = lock(&self.node.held);
         let connections = held.iter().filter(|(it, _)| it.0 == Resource::Connections);
         let most = connections.map(|(_, count)| *count).max().unwrap_or(0);

@@ -1,5 +1,6 @@
 //! Who is at the other end of a connection. Every HTTP request has it among its extensions.
 
+use crate::accounting::UserConnection;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -14,4 +15,6 @@ pub struct Peer {
     pub certified_name: Option<Arc<str>>,
     /// The whole subject of that certificate, for the ACLs of znodes. Not known of a client that another node has passed on.
     pub certified_subject: Option<Arc<str>>,
+    /// Counts the connection towards the limit of its user.
+    pub connection: UserConnection,
 }

@@ -11,6 +11,7 @@ mod body;
 use super::audit::{FirstMessage, GrpcCall, ONLY_SHOWING, address_of};
 use super::errors::withdrawn_from_job;
 use super::method_at;
+use super::throttling::{await_turn, throttle_of};
 use crate::administration::Administration;
 use crate::dialect::Dialect;
 use crate::frontend::Frontend;
@@ -77,19 +78,32 @@ where
             .then(|| Administration::begin(&access, self.frontend.access_control.audit()));
         let status_of = self.status_of;
         let method = method_at(head.uri.path());
+        let throttle = throttle_of(&self.frontend, &access, head.uri.path());
         let mut body = message.observe(body);
+        if let Some(throttle) = &throttle {
+            body = throttle.pace_frames(body);
+        }
         if method.as_ref().is_some_and(|it| it.is_client_streaming() && !it.is_server_streaming()) {
             let access = access.clone();
             body =
                 requests_until(body, Box::pin(async move { status_of(access.withdrawn().await) }));
         }
-        let request = Request::from_parts(head, body);
-        let mut inner = self.inner.clone();
+        let (mut inner, frontend) = (self.inner.clone(), Arc::clone(&self.frontend));
         Box::pin(async move {
-            let response = match method {
+            if let Some(throttle) = &throttle
+                && let Err(refusal) =
+                    await_turn(throttle, &frontend, &access, &head, status_of).await
+            {
+                return Ok(refusal.into_http());
+            }
+            let request = Request::from_parts(head, body);
+            let mut response = match method {
                 Some(_) => inner.call(request).await.unwrap_or_else(|never| match never {}),
                 None => call_foreign(&access, status_of, inner, request).await,
             };
+            if let Some(throttle) = &throttle {
+                response = response.map(|body| throttle.pace_frames(body));
+            }
             let error = Status::from_header_map(response.headers());
             let error = error.filter(|status| status.code() != Code::Ok);
             if let Some(administration) = administration {

@@ -58,11 +58,17 @@ pub struct FastPath {
 }
 
 impl FastPath {
-    /// Whether the fast path answers a request. Compressed requests use the `tonic` path.
-    pub(crate) fn takes<T>(&self, request: &Request<T>) -> bool {
+    /// Whether the fast path answers a request. Compressed requests, and those of users with limits, use the `tonic` path.
+    pub(crate) fn takes<T>(&self, request: &Request<T>, peer: &Peer) -> bool {
         self.calls.has(request.uri().path())
             && is_grpc(request)
             && !request.headers().contains_key("grpc-encoding")
+            && !self.has_limits(request, peer)
+    }
+
+    fn has_limits<T>(&self, request: &Request<T>, peer: &Peer) -> bool {
+        self.frontend.access_control.has_limits()
+            && self.frontend.admit(request.headers(), Some(peer)).limits().is_some()
     }
 
     /// Answers a request, unless its client cancels it first.

@@ -15,7 +15,8 @@ use hyper_util::rt::TokioIo;
 use std::pin::pin;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tonic::body::Body;
-use tonic::codegen::http::Request;
+use tonic::codegen::http::header::CONNECTION;
+use tonic::codegen::http::{HeaderValue, Request};
 use tower::ServiceExt;
 
 /// Serves until the client disconnects, or one request if not `keep_alive`. After `closing` it ends
@@ -49,11 +50,17 @@ pub(super) async fn run(
 ) -> Result<(), hyper::Error> {
     let answer = service_fn(move |mut request: Request<Incoming>| {
         request.extensions_mut().insert(peer.clone());
-        let services = services.clone();
+        let (services, connection) = (services.clone(), peer.connection.clone());
         async move {
             let path = request.uri().path().to_owned();
             let answer = contain(&path, services.oneshot(request.map(Body::new))).await;
-            answer.unwrap_or_else(|Panicked| Ok(response_to_panic(false)))
+            let answer = answer.unwrap_or_else(|Panicked| Ok(response_to_panic(false)));
+            answer.map(|mut response| {
+                if connection.was_refused() {
+                    response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+                }
+                response
+            })
         }
     });
     let serving = http.serve_connection(TokioIo::new(connection), answer);

@@ -39,7 +39,7 @@ pub(super) async fn serve(
     // The calls that this task answers. Open streams limit their number.
     let mut calls = FuturesUnordered::new();
     let start = move |mut request: Request<RecvStream>, respond, calls: &FuturesUnordered<_>| {
-        match fast_path.as_ref().filter(|fast_path| fast_path.takes(&request)) {
+        match fast_path.as_ref().filter(|fast_path| fast_path.takes(&request, &peer)) {
             Some(fast_path) => {
                 calls.push(Arc::clone(fast_path).handle(peer.clone(), request, respond))
             }

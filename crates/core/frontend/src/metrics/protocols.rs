@@ -101,7 +101,8 @@ impl ProtocolCounters {
         self.activity.accounting.add(entry, Duration::ZERO);
     }
 
-    pub(crate) fn name(&self) -> &'static str {
+    /// The name of the protocol.
+    pub fn name(&self) -> &'static str {
         self.name
     }
 

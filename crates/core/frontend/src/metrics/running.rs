@@ -8,13 +8,13 @@ use super::lock;
 use super::outcome::Outcome;
 use super::protocols::RequestCounters;
 use super::request_id::RequestId;
-use crate::accounting::Entry;
+use crate::accounting::{Cause, Entry};
 use bytes::Bytes;
 use http_body::{Body as _, Frame};
 use http_body_util::BodyExt;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use synod_metrics::stages;
 use tonic::body::Body;
 
@@ -31,6 +31,8 @@ pub struct RunningRequest {
     /// When the head of its response was ready.
     answered: Option<Instant>,
     outcome: Outcome,
+    /// Whether the limits of its user have refused it.
+    is_throttled: bool,
     details: RequestDetails,
     /// What the accounting gets. The protocol adds the user, the object, the error and the bytes that it sends.
     pub entry: Entry,
@@ -46,6 +48,7 @@ impl RunningRequest {
             received: None,
             answered: None,
             outcome: Outcome::Abandoned,
+            is_throttled: false,
             details,
         }
     }
@@ -82,6 +85,13 @@ impl RunningRequest {
         output
     }
 
+    /// The limits of its user have held the request back, which is no latency. Their refusal is no failure, whatever error the
+    /// protocol has for it.
+    pub(crate) fn note_throttling(&mut self, waited: Duration, is_refused: bool) {
+        self.since += waited;
+        self.is_throttled = is_refused;
+    }
+
     /// Counts the request with its outcome.
     pub fn end(mut self, outcome: Outcome) {
         self.outcome = outcome;
@@ -93,6 +103,11 @@ impl Drop for RunningRequest {
         let (from, bytes) = self.received.as_ref().map_or((self.since, 0), |it| *lock(it));
         let mut entry = std::mem::take(&mut self.entry);
         entry.whole.received_bytes += bytes;
+        if self.is_throttled {
+            self.outcome = Outcome::Refused;
+            entry.whole.error = Some(Cause::Limit.named("the limits of the user"));
+        }
+        let from = from.max(self.since);
         let latency = self.answered.unwrap_or_else(Instant::now).saturating_duration_since(from);
         let outcome = if std::thread::panicking() { Outcome::Unknown } else { self.outcome };
         self.counters

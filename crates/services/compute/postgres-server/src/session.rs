@@ -18,6 +18,7 @@ use pgwire::messages::{PgWireBackendMessage as Response, PgWireFrontendMessage a
 use synod_access::Access;
 use synod_compute::gateway::Gateway;
 use synod_compute::sql::postgres::POSTGRES_CLUSTER_VERSION;
+use synod_frontend::accounting::UserConnection;
 use synod_frontend::{Frontend, Outcome, ProtocolCounters, RequestId};
 use synod_memory::Reservation;
 use synod_tls::{ServerTls, Stream};
@@ -49,6 +50,7 @@ struct Session<'a> {
     port: &'a Port,
     client: &'a mut Client,
     access: Access,
+    connection: UserConnection,
     transaction: Transaction,
     /// The settings as the client knows them.
     reported: HashMap<&'static str, String>,
@@ -147,6 +149,19 @@ pub(crate) async fn serve(
     Err(io::Error::other(error.text))
 }
 
+/// Gives a connection the present limits of its user, and ends it if it is one too many.
+async fn apply_limits(
+    port: &Port,
+    access: &Access,
+    connection: &UserConnection,
+    socket: &mut Socket,
+) -> Result<()> {
+    socket.throttle = port.frontend.metrics.accounting().throttle(port.counters.name(), access);
+    let Some(throttle) = &socket.throttle else { return Ok(()) };
+    let admitted = throttle.admit_connection(connection).await;
+    admitted.map_err(|reason| Error::fatal("53300", reason.to_string()))
+}
+
 impl<'a> Session<'a> {
     async fn begin(port: &'a Port, client: &'a mut Client, startup: BytesMut) -> Result<Self> {
         let (access, parameters) =
@@ -159,6 +174,8 @@ impl<'a> Session<'a> {
                 ),
             ));
         }
+        let connection = UserConnection::default();
+        apply_limits(port, &access, &connection, &mut client.socket).await?;
         let (process_id, secret) =
             ((client.cancel.key >> 32) as i32, SecretKey::I32(client.cancel.key as i32));
         let transaction = Transaction::new(Settings::of_startup(parameters, process_id)?);
@@ -167,6 +184,7 @@ impl<'a> Session<'a> {
             port,
             client,
             access,
+            connection,
             transaction,
             reported: HashMap::new(),
             statements: HashMap::new(),
@@ -179,7 +197,11 @@ impl<'a> Session<'a> {
         // After an error in the extended protocol, messages are skipped up to the next Sync.
         let mut is_skipping = false;
         loop {
-            let (tag, began) = (self.next_tag().await?, Instant::now());
+            let tag = self.next_tag().await?;
+            if !is_skipping && matches!(tag, b'Q' | b'E') {
+                self.await_turn().await?;
+            }
+            let began = Instant::now();
             let handled =
                 match timeout(UNREAD_TIMEOUT, self.client.socket.receive(MESSAGE_BYTES_MAX))
                     .await
@@ -199,6 +221,9 @@ impl<'a> Session<'a> {
                 entry.set_user(&self.access);
                 entry.query_time = Some(began.elapsed());
                 entry.whole.error = handled.as_ref().err().map(Error::accounted);
+                if let Some(throttle) = &socket.throttle {
+                    throttle.charge_bytes(socket.received_bytes);
+                }
                 entry.whole.received_bytes = std::mem::take(&mut socket.received_bytes);
                 entry.whole.sent_bytes = std::mem::take(&mut socket.sent_bytes);
                 running.end(outcome);
@@ -218,6 +243,17 @@ impl<'a> Session<'a> {
             }
             self.client.socket.flush_if_full().await?;
         }
+    }
+
+    /// Holds a query back for as long as the limits of its user demand.
+    async fn await_turn(&mut self) -> Result<()> {
+        apply_limits(self.port, &self.access, &self.connection, &mut self.client.socket).await?;
+        let Some(throttle) = &self.client.socket.throttle else { return Ok(()) };
+        let wait = throttle.reserve(0);
+        if !wait.is_zero() {
+            sleep(wait).await;
+        }
+        Ok(())
     }
 
     async fn next_tag(&mut self) -> Result<u8> {

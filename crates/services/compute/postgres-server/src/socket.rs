@@ -6,10 +6,11 @@ use bytes::{Buf, BytesMut};
 use pgwire::messages::{
     DecodeContext, PgWireBackendMessage as Response, PgWireFrontendMessage as Request,
 };
+use synod_frontend::accounting::Throttle;
 use synod_memory::{Pool, Reservation, WAIT_TIMEOUT};
 use synod_tls::Stream;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use crate::error::{Error, Result};
 use crate::limits::{BUFFER_BYTES, STARTUP_BYTES_MAX, UNREAD_TIMEOUT};
@@ -22,6 +23,8 @@ pub(crate) struct Socket {
     /// Since the last query was accounted.
     pub(crate) received_bytes: u64,
     pub(crate) sent_bytes: u64,
+    /// Paces what is sent, if the user had limits at the last query.
+    pub(crate) throttle: Option<Throttle>,
 }
 
 impl Socket {
@@ -33,6 +36,7 @@ impl Socket {
             output: BytesMut::new(),
             received_bytes: 0,
             sent_bytes: 0,
+            throttle: None,
         }
     }
 
@@ -123,6 +127,12 @@ impl Socket {
                 biased;
                 written = timeout(UNREAD_TIMEOUT, written) => written.map_err(io::Error::from)??,
                 () = self.memory.stalled() => return Err(io::Error::from(io::ErrorKind::TimedOut).into()),
+            }
+            if let Some(throttle) = &self.throttle {
+                let wait = throttle.charge_bytes(piece.len() as u64);
+                if !wait.is_zero() {
+                    sleep(wait).await;
+                }
             }
         }
         Ok(())

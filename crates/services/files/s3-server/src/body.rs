@@ -8,6 +8,7 @@ use http::header::EXPECT;
 use http_body::Body as _;
 use http_body_util::BodyExt;
 use std::time::Duration;
+use synod_frontend::accounting::HttpThrottle;
 use tokio::time::timeout;
 use tonic::body::Body;
 
@@ -56,6 +57,11 @@ impl RequestBody {
             Some(Err(_)) => Err(Code::IncompleteBody
                 .because("The body ended early, or its HTTP framing is malformed.")),
         }
+    }
+
+    /// Slows the rest down to the limit of its user.
+    pub(crate) fn pace(&mut self, throttle: &HttpThrottle<'_>) {
+        throttle.pace(&mut self.body);
     }
 
     /// Whether the connection is usable after the response.

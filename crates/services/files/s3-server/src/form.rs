@@ -79,6 +79,11 @@ fn too_many_fields() -> Error {
 }
 
 impl<'a> Form<'a> {
+    /// The body from which the file will be read.
+    pub(crate) fn body(&mut self) -> &mut RequestBody {
+        self.source.body
+    }
+
     /// Reads up to the file.
     pub(crate) async fn read(head: &Head, body: &'a mut RequestBody) -> Result<Self> {
         let boundary = multer::parse_boundary(head.header("content-type")?.unwrap_or_default());

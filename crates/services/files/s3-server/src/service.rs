@@ -3,7 +3,7 @@
 use crate::ambiguity;
 use crate::authentication::{Sender, authenticate};
 use crate::body::RequestBody;
-use crate::error::Result;
+use crate::error::{Code, Result};
 use crate::form::{Fields, Form};
 use crate::head::Head;
 use crate::hosts::{Addressing, Hosts};
@@ -21,8 +21,9 @@ use http::{HeaderMap, HeaderValue, Request};
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use synod_access::Access;
 use synod_files_server::Files;
-use synod_frontend::accounting::Object;
+use synod_frontend::accounting::{HttpThrottle, Object, WAIT_MAX};
 use synod_frontend::grpc::address_of;
 use synod_frontend::http::Services;
 use synod_frontend::{Frontend, ProtocolCounters, RequestId};
@@ -39,6 +40,24 @@ pub(crate) struct Service {
     counters: Arc<ProtocolCounters>,
     /// Begins at a random number, so that the ids of different nodes and runs differ.
     next_request_id: AtomicU64,
+}
+
+/// The user of one request.
+struct User<'a> {
+    /// `None` until the signature is verified.
+    access: Option<Access>,
+    throttle: HttpThrottle<'a>,
+}
+
+impl User<'_> {
+    /// Notes who it is, and holds the request and its body to the user's limits.
+    async fn await_turn(&mut self, access: &Access, body: &mut RequestBody) -> Result<()> {
+        self.access = Some(access.clone());
+        let admitted = self.throttle.admit(access, 0, WAIT_MAX).await;
+        admitted.map_err(|reason| Code::SlowDown.because(reason.to_string()))?;
+        body.pace(&self.throttle);
+        Ok(())
+    }
 }
 
 impl Service {
@@ -73,21 +92,24 @@ impl Service {
         if let Ok((_, head)) = &routed {
             reply.running.entry.whole.object = Object::bucket(&head.bucket);
         }
-        let (body, mut sender) = (reply.running.receive(body), None);
+        let throttle = HttpThrottle::new(&self.frontend, &parts, &reply.running);
+        let (body, mut user) = (reply.running.receive(body), User { access: None, throttle });
         let mut body = RequestBody::new(body, &parts.headers, BODY_IDLE_TIMEOUT);
         let mut cors = HeaderMap::new();
         let work = Box::pin(async {
             match routed {
                 Ok((Operation::Preflight, head)) => preflight(&self.files, &head).await,
                 Ok((operation, head)) => {
-                    self.run(operation, &parts, head, &mut body, &mut cors, &mut sender).await
+                    self.run(operation, &parts, head, &mut body, &mut cors, &mut user).await
                 }
                 Err(error) => Err(error),
             }
         });
         let result = reply.running.measure(work).await;
-        sender.inspect(|access| reply.running.entry.set_user(access));
+        user.access.inspect(|access| reply.running.entry.set_user(access));
+        user.throttle.report_to(&mut reply.running);
         let mut response = reply.send(result);
+        user.throttle.pace(response.body_mut());
         response.headers_mut().extend(cors);
         response.headers_mut().insert(header::VARY, VARY);
         if !body.keeps_connection() || self.files.require_able().is_err() {
@@ -105,7 +127,7 @@ impl Service {
         }
     }
 
-    /// Sets `cors` first, so that a web page can read errors too, and `sender` once it is known.
+    /// Sets `cors` first, so that a web page can read errors too, and the access of `user` once it is known.
     async fn run(
         &self,
         operation: Operation,
@@ -113,18 +135,18 @@ impl Service {
         mut head: Head,
         body: &mut RequestBody,
         cors: &mut HeaderMap,
-        sender: &mut Option<synod_access::Access>,
+        user: &mut User<'_>,
     ) -> Result<Response> {
         *cors = cors_headers(&self.files, &head).await?;
         if operation != Operation::PostObject {
             let (call, chain) = self.admit(operation, parts, head, None, cors).await?;
-            *sender = Some(call.access.clone());
+            user.await_turn(&call.access, body).await?;
             return operations::run(operation, &call, Payload::new(&call.head, body, chain)?).await;
         }
-        let form = Form::read(&head, body).await?;
+        let mut form = Form::read(&head, body).await?;
         form.apply_to(&mut head)?;
         let (call, _) = self.admit(operation, parts, head, Some(&form.fields), cors).await?;
-        *sender = Some(call.access.clone());
+        user.await_turn(&call.access, form.body()).await?;
         operations::post::object(&call, form).await
     }
 

@@ -14,9 +14,10 @@ use http_body::Body as _;
 use percent_encoding::{CONTROLS, PercentEncode, utf8_percent_encode};
 use serde_json::json;
 use std::sync::Arc;
+use std::time::Duration;
 use synod_access::Access;
 use synod_files_server::Files;
-use synod_frontend::accounting::Object;
+use synod_frontend::accounting::{HttpThrottle, Object};
 use synod_frontend::grpc::address_of;
 use synod_frontend::http::Services;
 use synod_frontend::{Frontend, Peer, ProtocolCounters, RequestId};
@@ -64,12 +65,13 @@ impl Service {
         let (id, client) = (RequestId::of(&parts.headers), address_of(&parts.extensions));
         let mut running = running.named(id, client);
         let mut body = running.receive(body);
+        let throttle = HttpThrottle::new(&self.frontend, &parts, &running);
         let result = match head {
             Ok(head) => {
                 let mut sender = None;
                 running.entry.whole.object =
                     Object::bucket(head.path.split('/').nth(1).unwrap_or_default());
-                let work = Box::pin(self.run(&parts, &head, &mut body, &mut sender));
+                let work = Box::pin(self.run(&parts, &head, &mut body, &throttle, &mut sender));
                 let result = running.measure(work).await.map_err(|error| error.about(&head));
                 sender.inspect(|access| running.entry.set_user(access));
                 result
@@ -78,7 +80,9 @@ impl Service {
         };
         let is_read =
             body.is_end_stream() || matches!(result, Ok(Content::Created(_) | Content::Appended));
+        throttle.report_to(&mut running);
         let mut response = reply::send(result, running);
+        throttle.pace(response.body_mut());
         if !is_read || self.files.require_able().is_err() {
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         }
@@ -91,6 +95,7 @@ impl Service {
         parts: &Parts,
         head: &Head,
         body: &mut Body,
+        throttle: &HttpThrottle<'_>,
         sender: &mut Option<Access>,
     ) -> Result<Content> {
         // After DNS rebinding, any page could otherwise write to a node that its user can reach.
@@ -103,6 +108,10 @@ impl Service {
         let peer = parts.extensions.get::<Peer>().expect("the port adds it to every request");
         let access = authenticate(&self.frontend, peer, head).await?;
         *sender = Some(access.clone());
+        // By default, Hadoop's client retries nothing, so a request waits as long as it must.
+        let admitted = throttle.admit(&access, 0, Duration::MAX).await;
+        admitted.map_err(|reason| Exception::Retriable.because(reason.to_string()))?;
+        throttle.pace(body);
         Call { files: &self.files, access, head, parts, is_encrypted: peer.is_encrypted }
             .run(body)
             .await

@@ -18,6 +18,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use synod_access::{Access, AuditedRequest, Credentials, draw};
 use synod_auth::is_access_key_id;
+use synod_frontend::accounting::{HttpThrottle, WAIT_MAX};
 use synod_frontend::grpc::address_of;
 use synod_frontend::http::Services;
 use synod_frontend::{Frontend, ProtocolCounters, RequestId, RunningRequest};
@@ -119,13 +120,16 @@ impl Api {
         let mut running = counters
             .begin(name)
             .named(RequestId::of(&parts.headers), address_of(&parts.extensions));
-        let result = self.run(name, route, &parts, body, &mut running).await;
+        let throttle = HttpThrottle::new(&self.frontend, &parts, &running);
+        let result = self.run(name, route, &parts, body, &throttle, &mut running).await;
+        throttle.report_to(&mut running);
         let outcome =
             result.as_ref().map_or_else(reply::outcome_of, |_| synod_frontend::Outcome::Done);
         running.entry.whole.error = result.as_ref().err().map(reply::accounted);
-        let response: Response<Body> = result.unwrap_or_else(Reply::from).into();
+        let mut response: Response<Body> = result.unwrap_or_else(Reply::from).into();
         running.entry.whole.sent_bytes = tonic::codegen::Body::size_hint(response.body()).lower();
         running.end(outcome);
+        throttle.pace(response.body_mut());
         response
     }
 
@@ -134,11 +138,14 @@ impl Api {
         name: &str,
         route: Route,
         parts: &Parts,
-        body: Body,
+        mut body: Body,
+        throttle: &HttpThrottle<'_>,
         running: &mut RunningRequest,
     ) -> Result<Reply, Error> {
         let access = self.authenticate(name, parts).await?;
         running.entry.set_user(&access);
+        throttle.admit(&access, 0, WAIT_MAX).await.map_err(Error::Throttled)?;
+        throttle.pace(&mut body);
         let about = |gid: &str| access.about(format!("gid={}", gid.as_bytes().escape_ascii()));
         match route {
             Route::NewGid => Ok(Reply::gid(u128::from_le_bytes(draw()?))),

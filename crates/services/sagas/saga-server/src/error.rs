@@ -3,6 +3,7 @@
 use crate::limits::OPEN_MAX;
 use synod_access::{Failure, Refused};
 use synod_auth::Denied;
+use synod_frontend::accounting::Throttled;
 use synod_saga_rules::store::Unreadable;
 use synod_saga_rules::{Invalid, Refusal};
 
@@ -36,6 +37,9 @@ pub enum Error {
     /// This member has too many requests.
     #[error("this member has too many requests: retry later, or at another member")]
     Busy,
+    /// The user is above a limit.
+    #[error("{0}")]
+    Throttled(Throttled),
     /// The cluster has too many open transactions.
     #[error(
         "{OPEN_MAX} transactions are open: `synod saga list` shows which services they wait for"

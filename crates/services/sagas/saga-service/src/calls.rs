@@ -95,7 +95,7 @@ fn status_of(error: Error) -> Status {
         Error::Refused(Refusal::Invalid(_)) => Code::InvalidArgument,
         Error::Refused(_) | Error::OldCluster | Error::Disabled => Code::FailedPrecondition,
         Error::Unavailable | Error::Busy | Error::Unknown => Code::Unavailable,
-        Error::TooManyOpen | Error::Full => Code::ResourceExhausted,
+        Error::Throttled(_) | Error::TooManyOpen | Error::Full => Code::ResourceExhausted,
         Error::Internal(_) => Code::Internal,
     };
     status(code, &format!("synod: {error}"), error != Error::Unknown)

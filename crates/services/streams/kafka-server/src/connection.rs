@@ -10,6 +10,7 @@ use crate::errors::of_topics;
 use crate::frames::{Frames, Reservation, invalid};
 use crate::limits::{BUFFER_BYTES, CLOSED_GRACE, FRAME_TIMEOUT, REQUESTS_IN_FLIGHT_MAX};
 use crate::login::Login;
+use crate::throttling::{Heartbeats, ThrottledRequest, is_about_membership};
 use crate::{Call, Streams, accounting, audit, produce};
 use bytes::Bytes;
 use futures::FutureExt;
@@ -31,7 +32,7 @@ use synod_mvcc::Revision;
 use synod_tls::Stream;
 use tokio::io::{AsyncWriteExt, BufWriter, WriteHalf};
 use tokio::sync::mpsc;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tracing::warn;
 
 /// What the connections of a node share.
@@ -49,6 +50,7 @@ struct Connection {
     peer: Peer,
     login: Login,
     appends: AppendQueues,
+    heartbeats: Heartbeats,
     /// What the client called itself last.
     client_id: Option<String>,
 }
@@ -81,8 +83,14 @@ async fn serve_requests(port: Arc<Port>, accepted: Accepted) -> io::Result<()> {
         (Frames::new(input, port.frontend.memory.clone()), port.frontend.closing.clone());
     let (login, memory) =
         (Login::new(&port.frontend, &peer), port.frontend.memory.kafka_responses.clone());
-    let mut connection =
-        Connection { port, peer, login, appends: AppendQueues::default(), client_id: None };
+    let mut connection = Connection {
+        port,
+        peer,
+        login,
+        appends: AppendQueues::default(),
+        heartbeats: Heartbeats::default(),
+        client_id: None,
+    };
     let (sender, receiver) = mpsc::channel(REQUESTS_IN_FLIGHT_MAX);
     let mut writing = std::pin::pin!(write_responses(output, receiver, &memory));
     let (result, is_writing) = tokio::select! {
@@ -165,6 +173,7 @@ impl Connection {
         if let Some(response) = self.before_login(&header, &request).await? {
             return Ok(ready(Ok(encode_response(&header, &response))).boxed());
         }
+        let throttled = self.await_turn(&request, received_bytes).await?;
         let mut running =
             self.port.counters.begin(header.api.name()).named(RequestId::None, self.peer.address);
         running.entry.set_user(self.login.access());
@@ -178,7 +187,7 @@ impl Connection {
                 let response = appended.await;
                 let (outcome, error) =
                     (produce::outcome(&response), produce::first_error(&response));
-                let parts = finish(&call, &response.into(), running, outcome);
+                let parts = finish(&call, response.into(), running, outcome, throttled);
                 match error {
                     _ if is_answered => Ok(parts),
                     None => Ok(Vec::new()),
@@ -211,8 +220,34 @@ impl Connection {
             if is_change {
                 audit::log(&call, &group, &response).await;
             }
-            Ok(finish(&call, &response, running, Outcome::Done))
+            Ok(finish(&call, response, running, Outcome::Done, throttled))
         }))
+    }
+
+    /// Holds a request back for as long as the limits of its user demand. Returns `None` if no limit applies.
+    async fn await_turn(
+        &mut self,
+        request: &Request,
+        bytes: u64,
+    ) -> io::Result<Option<ThrottledRequest>> {
+        if is_about_membership(request) {
+            self.heartbeats.note(Instant::now());
+            return Ok(None);
+        }
+        let Port { frontend, counters, .. } = &*self.port;
+        let throttle = frontend.metrics.accounting().throttle(counters.name(), self.login.access());
+        let Some(throttle) = throttle else { return Ok(None) };
+        if let Err(reason) = throttle.admit_connection(&self.peer.connection).await {
+            counters.refuse("", self.peer.address, Cause::Limit.named("the limits of the user"));
+            return Err(io::Error::other(reason.to_string()));
+        }
+        let wait = self.heartbeats.allow(Instant::now(), throttle.reserve(bytes));
+        if !wait.is_zero() {
+            // A node that stops answers at once.
+            _ = timeout(wait, frontend.closing.clone().signal()).await;
+        }
+        let pause_max = self.heartbeats.wait_max(Instant::now());
+        Ok(Some(ThrottledRequest { throttle, pause_max }))
     }
 
     /// Responds to the calls that need no login; `None` for the others.
@@ -260,13 +295,20 @@ impl Connection {
 /// Encodes a response, and counts its request.
 fn finish(
     call: &Call,
-    response: &Response,
+    mut response: Response,
     mut running: RunningRequest,
     outcome: Outcome,
+    throttled: Option<ThrottledRequest>,
 ) -> Vec<Bytes> {
-    let parts = encode_response(&call.header, response);
+    if let Some(throttled) = &throttled {
+        throttled.set_throttle_time(&mut response);
+    }
+    let parts = encode_response(&call.header, &response);
+    if let Some(throttled) = &throttled {
+        throttled.charge(&parts);
+    }
     running.entry.whole.sent_bytes = parts.iter().map(|it| it.len() as u64).sum();
-    accounting::answered(&mut running.entry, response, call.refusal.get());
+    accounting::answered(&mut running.entry, &response, call.refusal.get());
     running.end(outcome);
     parts
 }

@@ -15,7 +15,7 @@ use http_body_util::{BodyExt, Full, Limited};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use synod_access::{Access, Availability};
-use synod_frontend::accounting::Object;
+use synod_frontend::accounting::{HttpThrottle, Object, WAIT_MAX};
 use synod_frontend::http::Services;
 use synod_frontend::limits::BODY_TIMEOUT;
 use synod_frontend::{Administration, Frontend, Outcome, ProtocolCounters, RequestId};
@@ -159,18 +159,23 @@ impl Service {
             synod_frontend::grpc::address_of(&parts.extensions),
         );
         let (body, mut seen) = (running.receive(body), Seen::default());
-        let result =
-            running.measure(std::pin::pin!(self.run(&parts, operation, body, &seen))).await;
+        let throttle = HttpThrottle::new(&self.frontend, &parts, &running);
+        let result = running
+            .measure(std::pin::pin!(self.run(&parts, operation, body, &seen, &throttle)))
+            .await;
+        throttle.report_to(&mut running);
         seen.user.get().inspect(|user| running.entry.set_user(user));
         let whole = &mut running.entry.whole;
         whole.object = seen.table.take().unwrap_or_default();
         whole.error = result.as_ref().err().and_then(Error::accounted);
         whole.sent_bytes = result.as_ref().map_or(0, |text| text.len() as u64);
         running.end(result.as_ref().map_or_else(|error| error.outcome, |_| Outcome::Done));
-        result.map_or_else(
+        let mut response = result.map_or_else(
             |error| self.response(error.status(), error.body()),
             |text| self.response(StatusCode::OK, text),
-        )
+        );
+        throttle.pace(response.body_mut());
+        response
     }
 
     fn is_leaving(&self) -> bool {
@@ -183,6 +188,7 @@ impl Service {
         operation: Result<&Operation>,
         body: Body,
         seen: &Seen,
+        throttle: &HttpThrottle<'_>,
     ) -> Result<Vec<u8>> {
         let bytes_max = if operation.as_ref().is_ok_and(|it| it.read_bytes.is_some()) {
             BATCH_BYTES_MAX
@@ -213,6 +219,8 @@ impl Service {
         }
         let (user, region) = authenticate(&self.frontend, parts, &text, operation.name).await?;
         seen.user.get_or_init(|| user.clone());
+        let admitted = throttle.admit(&user, text.len() as u64, WAIT_MAX).await;
+        admitted.map_err(|reason| Error::new("ThrottlingException", reason))?;
         if pool.used_bytes() > pool.limit_bytes() {
             timeout(WAIT_TIMEOUT, pool.until_within_limit())
                 .await

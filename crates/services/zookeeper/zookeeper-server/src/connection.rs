@@ -5,6 +5,7 @@ use crate::line::Line;
 use crate::meter::Wait;
 use crate::node::{Node, go_on_after, pause_after, unreadable};
 use crate::server::{FIRST_FRAME_TIMEOUT, Shared};
+use crate::throttling::RequestQueue;
 use crate::user::Login;
 use bytes::{Bytes, BytesMut};
 use std::io;
@@ -37,7 +38,7 @@ const READ_AHEAD_BYTES: u32 = 2 << 20;
 const READ_BYTES: usize = 16 << 10;
 
 /// A frame, and its parts of [`READ_AHEAD_BYTES`] and of the node's memory.
-type Frame = (Bytes, (OwnedSemaphorePermit, Reservation));
+pub(crate) type Frame = (Bytes, (OwnedSemaphorePermit, Reservation));
 
 /// The other end of a connection.
 #[derive(Debug)]
@@ -78,13 +79,18 @@ pub(crate) async fn serve(
     let (sender, frames) = mpsc::unbounded_channel();
     let closing = shared.closing.clone().signal();
     let memory = node.access.environment().memory.zookeeper_requests.clone();
-    let of_reader = line.clone();
+    let (of_reader, access_control) = (line.clone(), node.access_control.clone());
     let reading = tokio::spawn(async move {
+        let space = Arc::new(Semaphore::new(READ_AHEAD_BYTES as usize));
+        let (queue, waiting) = RequestQueue::new(&access_control, &of_reader, &space, sender);
         tokio::select! {
             biased;
-            () = read_frames(&mut input, first, sender, &memory, (&of_reader, peer, bytes_max)) => return,
+            () = queue.release_in_turn(waiting) => return,
+            () = read_frames(&mut input, first, (&queue, &space), &memory, (&of_reader, peer, bytes_max)) => return,
             () = closing => {}
         }
+        // The conversation ends with its queue.
+        drop(queue);
         // Closing a socket with unread bytes resets it, and the client could lose responses.
         _ = tokio::io::copy(&mut input, &mut tokio::io::sink()).await;
     });
@@ -153,18 +159,17 @@ async fn read_frame(
 async fn read_frames(
     input: &mut ReadHalf,
     first: Bytes,
-    frames: mpsc::UnboundedSender<Frame>,
+    (queue, space): (&RequestQueue<'_>, &Arc<Semaphore>),
     memory: &Pool,
     (line, peer, bytes_max): (&Line, SocketAddr, usize),
 ) {
     let mut input = BufReader::with_capacity(READ_BYTES, input);
-    let space = Arc::new(Semaphore::new(READ_AHEAD_BYTES as usize));
     let (mut frame, mut reserved) = (first, memory.charge(0));
     loop {
         // An empty frame takes room, too.
         let bytes = u32::try_from(frame.len()).unwrap_or(u32::MAX).clamp(1, READ_AHEAD_BYTES);
-        let Ok(permit) = Arc::clone(&space).acquire_many_owned(bytes).await else { return };
-        if frames.send((frame, (permit, reserved))).is_err() {
+        let Ok(permit) = Arc::clone(space).acquire_many_owned(bytes).await else { return };
+        if !queue.push((frame, (permit, reserved))) {
             return;
         }
         let mut head = [0; 4];

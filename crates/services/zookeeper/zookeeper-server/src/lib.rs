@@ -18,6 +18,7 @@ mod node;
 mod renewals;
 mod server;
 mod sweep;
+mod throttling;
 mod user;
 mod words;
 

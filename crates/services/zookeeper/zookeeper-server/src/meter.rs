@@ -4,7 +4,9 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 use synod_access::Access;
-use synod_frontend::accounting::{Accounting, Cause, Held, Object, Part, RequestError, Resource};
+use synod_frontend::accounting::{
+    Accounting, Cause, Held, Object, Part, RequestError, Resource, Throttle,
+};
 use synod_frontend::usage::Usage;
 use synod_frontend::{
     Metrics, OpenConnection, Outcome, ProtocolCounters, RequestCounters, RequestDetails, RequestId,
@@ -89,6 +91,11 @@ impl Meter {
         self.watches.lock().unwrap_or_else(PoisonError::into_inner).set(paths as u64);
     }
 
+    /// The throttle for the client; `None` if it has no limits.
+    pub(crate) fn throttle(&self, access: &Access) -> Option<Throttle> {
+        self.counters.accounting.throttle(PROTOCOL, access)
+    }
+
     /// Accounts a refusal that has no response.
     pub(crate) fn refuse(&self, call: &'static str, error: RequestError) {
         self.counters.protocol.refuse(call, Some(self.client), error);
@@ -126,6 +133,9 @@ impl Meter {
         let mut entry = counters.entry(Some(self.client));
         entry.set_user(access);
         entry.whole = response.map(|it| accounted(asked, it)).unwrap_or_default();
+        if let Some(throttle) = self.throttle(access) {
+            throttle.charge_bytes(entry.whole.sent_bytes);
+        }
         counters.count(since, outcome, entry, details);
     }
 

@@ -122,6 +122,7 @@ impl From<Error> for Reply {
             Error::Unavailable | Error::Busy | Error::TooManyOpen | Error::Unknown => {
                 StatusCode::SERVICE_UNAVAILABLE
             }
+            Error::Throttled(_) => StatusCode::TOO_MANY_REQUESTS,
             Error::Full => StatusCode::INSUFFICIENT_STORAGE,
             Error::Internal(_) => StatusCode::INTERNAL_SERVER_ERROR,
         };
@@ -141,6 +142,7 @@ pub(super) fn accounted(error: &Error) -> RequestError {
             Cause::Unsupported.named("501: sagas are not enabled")
         }
         Error::TooManyOpen => Cause::Limit.named("503: too many open transactions"),
+        Error::Throttled(_) => Cause::Limit.named("429"),
         Error::Full => Cause::Limit.named("507: the quota is used up"),
         Error::Unavailable | Error::Busy | Error::Unknown | Error::Internal(_) => {
             Cause::Unavailable.named("503 or 500")
@@ -150,9 +152,11 @@ pub(super) fn accounted(error: &Error) -> RequestError {
 
 pub(super) fn outcome_of(error: &Error) -> Outcome {
     match error {
-        Error::Refused(_) | Error::Denied(_) | Error::OldCluster | Error::Disabled => {
-            Outcome::Refused
-        }
+        Error::Refused(_)
+        | Error::Denied(_)
+        | Error::Throttled(_)
+        | Error::OldCluster
+        | Error::Disabled => Outcome::Refused,
         Error::Unavailable | Error::Busy | Error::TooManyOpen | Error::Full => Outcome::Failed,
         Error::Unknown | Error::Internal(_) => Outcome::Unknown,
     }
