@@ -2,6 +2,7 @@
 
 mod errors;
 mod habits;
+mod limits;
 mod load;
 #[cfg(test)]
 mod tests;

@@ -73,7 +73,7 @@ fn rule(cause: Cause) -> Rule {
         Cause::Limit => (
             REQUESTS_LIMITED,
             "keeps reaching a quota or a limit",
-            "Delete data or lower the load, or raise the limit that the client's error names. For a query, that is --compute-memory-bytes or --compute-disk-bytes.",
+            "Delete data or lower the load, or raise the limit that the client's error names. For a query, that is --compute-memory-bytes or --compute-disk-bytes. `synod user limit` prints the limits of users.",
             false,
         ),
         Cause::Missing => (

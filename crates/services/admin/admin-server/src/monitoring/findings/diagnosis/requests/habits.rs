@@ -7,7 +7,7 @@ use synod_frontend::accounting::{Accounts, CONNECT, Holding, Row};
 use synod_service::Finding;
 use synod_service::diagnosis::worst;
 
-const CONNECTIONS_MANY: FindingKind = FindingKind::new("connections-many");
+pub(super) const CONNECTIONS_MANY: FindingKind = FindingKind::new("connections-many");
 const WATCHES_MANY: FindingKind = FindingKind::new("watches-many");
 const GROUP_REBALANCING: FindingKind = FindingKind::new("group-rebalancing");
 const CALLS_REPEATED: FindingKind = FindingKind::new("calls-repeated");

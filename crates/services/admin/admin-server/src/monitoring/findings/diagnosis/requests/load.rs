@@ -9,7 +9,7 @@ use synod_frontend::accounting::{Period, Row};
 use synod_service::Finding;
 use synod_service::diagnosis::{mebibytes, worst};
 
-const LOAD_SURGING: FindingKind = FindingKind::new("load-surging");
+pub(super) const LOAD_SURGING: FindingKind = FindingKind::new("load-surging");
 const PARTITION_SKEWED: FindingKind = FindingKind::new("partition-skewed");
 const REQUESTS_SLOW: FindingKind = FindingKind::new("requests-slow");
 const ZNODES_GROWING: FindingKind = FindingKind::new("znodes-growing");
@@ -43,7 +43,7 @@ fn mean_microseconds(account: &pb::Account) -> u64 {
 }
 
 /// Requests and bytes per second.
-fn rates(period: &Period, is_counted: impl Fn(&Row) -> bool) -> [u64; 2] {
+pub(super) fn rates(period: &Period, is_counted: impl Fn(&Row) -> bool) -> [u64; 2] {
     let sum = sums(period.clients.iter().filter(|it| is_counted(it)), |_| ())
         .pop()
         .unwrap_or_default()

@@ -106,6 +106,22 @@ fn a_surge_names_the_client_that_has_risen() {
 }
 
 #[test]
+fn a_surge_of_one_user_suggests_half_of_its_load() {
+    let command_for = |user: &str| {
+        let mut surging = row("s3", "PutObject", 10_000);
+        surging.account.user = user.to_owned();
+        let mut requests = requests(10, &[surging]);
+        requests.by_member[0].1.before_peak.milliseconds = 100_000;
+        let mut findings = requests.symptoms();
+        requests.suggest_limits(&mut findings);
+        findings[0].command.join(" ")
+    };
+    assert_eq!(command_for("shop"), "user limit --requests=500 --bytes=9MiB shop");
+    assert_eq!(command_for("root"), "top");
+    assert_eq!(command_for(""), "top");
+}
+
+#[test]
 fn a_client_that_only_asks_for_metadata_reaches_no_broker() {
     let mut rows = vec![row("kafka", CONNECT, 1), row("kafka", "Metadata", 4)];
     assert_eq!(kinds(&requests(10, &rows)), ["brokers-unreached"]);
