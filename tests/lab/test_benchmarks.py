@@ -34,6 +34,7 @@ COMMANDS = {
     "sort": "bench/compute/sort.py --rounds=1 --mib=16 --directory=DIRECTORY",
     "isolation": f"bench/isolation.py {SHORT} --factor=0.01 values upload query",
     "accounting": "bench/accounting.py --seconds=1 --directory=DIRECTORY",
+    "limits": "bench/limits.py --seconds=1 --clients=4 --directory=DIRECTORY grpc kafka s3-bytes",
     "builds": "bench/compare_builds.py --rounds=1 --seconds=2 --directory=DIRECTORY",
     "console": f"bench/console.py {SHORT}",
     "sagas": f"bench/sagas.py {SHORT} --waiting=1000",
