@@ -1,5 +1,6 @@
 //! `synod table`.
 
+use crate::topic::{add_quotas, listing, quota_line, usage};
 use clap::Subcommand;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -8,6 +9,7 @@ use synod_api::synod::tables::v1::tables_client::TablesClient;
 use synod_cli::connection::Cluster;
 use synod_cli::output::{Report, table};
 use synod_cli::problem::Problem;
+use synod_cli::size::parse_size;
 use synod_cli::text::readable;
 use synod_client::{Kind, UserChannel};
 use tonic::{Code, Response};
@@ -27,6 +29,14 @@ pub enum Table {
     Describe {
         /// Name of the table
         name: String,
+    },
+    /// Show the size of a table and its quota, or set the quota
+    Quota {
+        /// Name of the table
+        name: String,
+        /// Refuse puts and updates from this size on, such as 10GiB; 0 removes the quota. For administrators
+        #[arg(value_parser = parse_size)]
+        size: Option<u64>,
     },
     /// Spread a table evenly over more groups, while clients use it
     Split {
@@ -59,6 +69,17 @@ async fn describe(cluster: &Cluster, name: &str) -> Result<pb::Table, Problem> {
     })
 }
 
+async fn quota(cluster: &Cluster, name: &str, size: Option<u64>) -> Result<Report, Problem> {
+    let mut found = describe(cluster, name).await?;
+    if let Some(size) = size {
+        let request = pb::SetQuotaRequest { table: name.to_owned(), quota_bytes: Some(size) };
+        let set = |channel| async { client(channel).set_quota(request.clone()).await };
+        cluster.call(Kind::Repeatable, set).await?;
+        found.quota_bytes = (size > 0).then_some(size);
+    }
+    Ok(usage("table", name, found.bytes, found.quota_bytes))
+}
+
 impl Table {
     pub(crate) async fn run(self, cluster: &Cluster) -> Result<Report, Problem> {
         match &self {
@@ -71,6 +92,7 @@ impl Table {
                     .tables,
             )),
             Self::Describe { name } => Ok(details(&describe(cluster, name).await?)),
+            Self::Quota { name, size } => quota(cluster, name, *size).await,
             Self::Split { name, groups, no_wait } => {
                 let split = |channel| async {
                     client(channel)
@@ -115,14 +137,10 @@ fn list(tables: &[pb::Table]) -> Report {
             it.groups.to_string(),
         ]
     };
-    let rows: Vec<_> = tables.iter().map(row).collect();
-    Report {
-        plain: rows.iter().flat_map(|row| (row.join("\t") + "\n").into_bytes()).collect(),
-        columns: vec!["table", "key", "items", "bytes", "groups"],
-        json: tables.iter().map(object).collect(),
-        rows,
-        ..Report::default()
-    }
+    let mut columns = vec!["table", "key", "items", "bytes", "groups"];
+    let mut rows: Vec<_> = tables.iter().map(row).collect();
+    add_quotas(&mut columns, &mut rows, tables.iter().map(|table| table.quota_bytes));
+    listing(&columns, rows, tables.iter().map(object).collect())
 }
 
 fn details(found: &pb::Table) -> Report {
@@ -142,6 +160,7 @@ fn details(found: &pb::Table) -> Report {
             index.entries
         );
     }
+    text += &quota_line(found.bytes, found.quota_bytes);
     if !found.time_to_live.is_empty() {
         text += &format!("time to live: {}\n", readable(found.time_to_live.as_bytes()));
     }
@@ -195,6 +214,6 @@ fn object(found: &pb::Table) -> Value {
         "name": found.name, "key": key(&found.key), "indexes": Value::from_iter(found.indexes.iter().map(index)),
         "time_to_live": found.time_to_live, "shards": Value::from_iter(found.shards.iter().map(shard)),
         "moving": found.moving.as_ref().map(shard), "groups": found.groups, "is_splitting": found.is_splitting,
-        "items": found.items, "bytes": found.bytes, "created_ms": found.created_ms,
+        "items": found.items, "bytes": found.bytes, "quota_bytes": found.quota_bytes, "created_ms": found.created_ms,
     })
 }

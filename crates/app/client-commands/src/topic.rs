@@ -9,6 +9,7 @@ use synod_api::synod::streams::v1::streams_client::StreamsClient;
 use synod_cli::connection::Cluster;
 use synod_cli::output::{Report, table};
 use synod_cli::problem::Problem;
+use synod_cli::size::parse_size;
 use synod_cli::text::readable;
 use synod_client::{Kind, UserChannel};
 
@@ -58,6 +59,14 @@ pub enum Topic {
         /// Its name
         name: String,
     },
+    /// Show the size of a topic and its quota, or set the quota
+    Quota {
+        /// The topic
+        name: String,
+        /// Refuse messages from this size on, such as 10GiB; 0 removes the quota. For administrators
+        #[arg(value_parser = parse_size)]
+        size: Option<u64>,
+    },
     /// Delete a topic with its messages and committed offsets
     Delete {
         /// Its name
@@ -99,6 +108,7 @@ impl Topic {
                 let topic = describe(cluster, &name).await?;
                 Ok(topic.as_ref().map_or_else(|| not_found("topic"), described))
             }
+            Self::Quota { name, size } => quota(cluster, &name, size).await,
             Self::Delete { name } => {
                 let request = pb::DeleteTopicRequest { topic: name };
                 let delete =
@@ -142,6 +152,33 @@ pub(crate) fn or_dash(value: Option<impl ToString>) -> String {
     value.map(|it| it.to_string()).filter(|it| !it.is_empty()).unwrap_or_else(|| "-".to_owned())
 }
 
+/// What `topic quota` and `table quota` print. `kind` is the heading of the name.
+pub(crate) fn usage(kind: &'static str, name: &str, bytes: u64, quota: Option<u64>) -> Report {
+    let row = vec![name.to_owned(), bytes.to_string(), or_dash(quota)];
+    let json = json!({ "name": name, "bytes": bytes, "quota_bytes": quota });
+    listing(&[kind, "bytes", "quota"], vec![row], json)
+}
+
+/// Adds a last column with the quota of each row, if any has one. So scripts that know no quotas keep their columns.
+pub(crate) fn add_quotas(
+    columns: &mut Vec<&'static str>,
+    rows: &mut [Vec<String>],
+    quotas: impl Iterator<Item = Option<u64>> + Clone,
+) {
+    if quotas.clone().all(|quota| quota.is_none()) {
+        return;
+    }
+    columns.push("quota");
+    for (row, quota) in rows.iter_mut().zip(quotas) {
+        row.push(or_dash(quota));
+    }
+}
+
+/// The line of a description about the quota; empty if there is none.
+pub(crate) fn quota_line(bytes: u64, quota: Option<u64>) -> String {
+    quota.map(|quota| format!("quota: {bytes} of {quota} bytes used\n")).unwrap_or_default()
+}
+
 pub(crate) fn warn_of_unavailable(partitions: u32) {
     if partitions > 0 {
         eprintln!(
@@ -154,6 +191,18 @@ async fn describe(cluster: &Cluster, name: &str) -> Result<Option<pb::Topic>, Pr
     let request = pb::DescribeTopicRequest { topic: name.to_owned() };
     let describe = |channel| async { client(channel).describe_topic(request.clone()).await };
     Ok(cluster.call(Kind::Read, describe).await?.topic)
+}
+
+async fn quota(cluster: &Cluster, name: &str, size: Option<u64>) -> Result<Report, Problem> {
+    let Some(mut topic) = describe(cluster, name).await? else { return Ok(not_found("topic")) };
+    if let Some(size) = size {
+        let request = pb::SetTopicQuotaRequest { topic: name.to_owned(), quota_bytes: Some(size) };
+        let set = |channel| async { client(channel).set_topic_quota(request.clone()).await };
+        cluster.call(Kind::Repeatable, set).await?;
+        topic.quota_bytes = (size > 0).then_some(size);
+    }
+    warn_of_unavailable(topic.unavailable_partitions);
+    Ok(usage("topic", name, topic.bytes, topic.quota_bytes))
 }
 
 async fn list(cluster: &Cluster) -> Result<Report, Problem> {
@@ -173,8 +222,10 @@ async fn list(cluster: &Cluster) -> Result<Report, Problem> {
         let known = |sum| or_dash((it.unavailable_partitions < it.partition_count).then_some(sum));
         vec![it.name.clone(), it.partition_count.to_string(), known(it.messages), known(it.bytes)]
     };
-    let columns = ["topic", "partitions", "messages", "bytes"];
-    Ok(listing(&columns, all.iter().map(row).collect(), all.iter().map(summary).collect()))
+    let mut columns = vec!["topic", "partitions", "messages", "bytes"];
+    let mut rows: Vec<_> = all.iter().map(row).collect();
+    add_quotas(&mut columns, &mut rows, all.iter().map(|topic| topic.quota_bytes));
+    Ok(listing(&columns, rows, all.iter().map(summary).collect()))
 }
 
 async fn transactions(cluster: &Cluster) -> Result<Report, Problem> {
@@ -214,6 +265,7 @@ fn summary(topic: &pb::Topic) -> Value {
         "partition_count": topic.partition_count,
         "messages": topic.messages,
         "bytes": topic.bytes,
+        "quota_bytes": topic.quota_bytes,
         "unavailable_partitions": topic.unavailable_partitions,
     });
     topic.feed.iter().for_each(|it| json["feed"] = feed::json(it));
@@ -257,6 +309,7 @@ fn described(topic: &pb::Topic) -> Report {
     let columns = vec!["partition", "leader", "replicas", "start", "end", "bytes"];
     let rows: Vec<_> = topic.partitions.iter().map(row).collect();
     let feed = topic.feed.as_ref().map(feed::lines).unwrap_or_default();
-    let plain = format!("{feed}{settings}\n{}", table(&columns, &rows)).into_bytes();
+    let quota = quota_line(topic.bytes, topic.quota_bytes);
+    let plain = format!("{feed}{quota}{settings}\n{}", table(&columns, &rows)).into_bytes();
     Report { plain, columns, rows, json, ..Report::default() }
 }

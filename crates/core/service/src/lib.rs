@@ -10,6 +10,7 @@
 //! | other members | [`synod_access::Peers`] has byte streams, and [`synod_access::Calls`] requests over them |
 //! | a task on one able member | [`while_leading`] and [`while_leading_each`], which fence it |
 //! | findings | [`Finding`], and the building blocks in [`diagnosis`] |
+//! | a quota on data in several groups | [`quota::RecentSizes`] |
 //!
 //! Nodes implement the traits below these. So does `synod-memory-cluster`, on which a service runs without processes, in virtual time.
 //!
@@ -32,6 +33,7 @@ pub mod header;
 mod intents;
 mod leader;
 pub mod limits;
+pub mod quota;
 mod recent;
 mod report;
 mod running;

@@ -35,6 +35,9 @@ pub struct Topic {
     /// Absent unless the topic follows a source.
     #[prost(message, optional, tag = "8")]
     pub feed: ::core::option::Option<Feed>,
+    /// The limit for `bytes`; absent if there is none.
+    #[prost(uint64, optional, tag = "9")]
+    pub quota_bytes: ::core::option::Option<u64>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Feed {
@@ -293,6 +296,21 @@ pub struct DeleteTopicResponse {
     /// False if there was none.
     #[prost(bool, tag = "2")]
     pub deleted: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SetTopicQuotaRequest {
+    #[prost(string, tag = "1")]
+    pub topic: ::prost::alloc::string::String,
+    /// 0, like none, removes the quota.
+    #[prost(uint64, optional, tag = "2")]
+    pub quota_bytes: ::core::option::Option<u64>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SetTopicQuotaResponse {
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<
+        super::super::super::etcdserverpb::ResponseHeader,
+    >,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ListConsumerGroupsRequest {
@@ -736,7 +754,7 @@ pub mod streams_client {
                 .insert(GrpcMethod::new("synod.streams.v1.Streams", "CreateTopic"));
             self.inner.unary(req, path, codec).await
         }
-        /// Deletes its messages and committed offsets, too. Needs the right to manage the topic.
+        /// Deletes its messages and committed offsets, too. Needs the right to manage the topic, and the role `root` if it has a quota.
         pub async fn delete_topic(
             &mut self,
             request: impl tonic::IntoRequest<super::DeleteTopicRequest>,
@@ -759,6 +777,31 @@ pub mod streams_client {
             let mut req = request.into_request();
             req.extensions_mut()
                 .insert(GrpcMethod::new("synod.streams.v1.Streams", "DeleteTopic"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Sets or removes the size from which a topic refuses messages. Needs the role `root`, and cluster version 5.
+        pub async fn set_topic_quota(
+            &mut self,
+            request: impl tonic::IntoRequest<super::SetTopicQuotaRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::SetTopicQuotaResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/synod.streams.v1.Streams/SetTopicQuota",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("synod.streams.v1.Streams", "SetTopicQuota"));
             self.inner.unary(req, path, codec).await
         }
         /// Creates a topic that follows a source. Needs the rights to manage the topic and to read the source, and cluster version 4.
@@ -1087,12 +1130,20 @@ pub mod streams_server {
             tonic::Response<super::CreateTopicResponse>,
             tonic::Status,
         >;
-        /// Deletes its messages and committed offsets, too. Needs the right to manage the topic.
+        /// Deletes its messages and committed offsets, too. Needs the right to manage the topic, and the role `root` if it has a quota.
         async fn delete_topic(
             &self,
             request: tonic::Request<super::DeleteTopicRequest>,
         ) -> std::result::Result<
             tonic::Response<super::DeleteTopicResponse>,
+            tonic::Status,
+        >;
+        /// Sets or removes the size from which a topic refuses messages. Needs the role `root`, and cluster version 5.
+        async fn set_topic_quota(
+            &self,
+            request: tonic::Request<super::SetTopicQuotaRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::SetTopicQuotaResponse>,
             tonic::Status,
         >;
         /// Creates a topic that follows a source. Needs the rights to manage the topic and to read the source, and cluster version 4.
@@ -1467,6 +1518,51 @@ pub mod streams_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = DeleteTopicSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/synod.streams.v1.Streams/SetTopicQuota" => {
+                    #[allow(non_camel_case_types)]
+                    struct SetTopicQuotaSvc<T: Streams>(pub Arc<T>);
+                    impl<
+                        T: Streams,
+                    > tonic::server::UnaryService<super::SetTopicQuotaRequest>
+                    for SetTopicQuotaSvc<T> {
+                        type Response = super::SetTopicQuotaResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::SetTopicQuotaRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Streams>::set_topic_quota(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = SetTopicQuotaSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -30,6 +30,9 @@ pub struct Table {
     pub bytes: u64,
     #[prost(uint64, tag = "11")]
     pub created_ms: u64,
+    /// The limit for `bytes`; absent if there is none.
+    #[prost(uint64, optional, tag = "12")]
+    pub quota_bytes: ::core::option::Option<u64>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Attribute {
@@ -115,6 +118,21 @@ pub struct SplitResponse {
     /// The number of groups that it will have.
     #[prost(uint32, tag = "2")]
     pub groups: u32,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SetQuotaRequest {
+    #[prost(string, tag = "1")]
+    pub table: ::prost::alloc::string::String,
+    /// 0, like none, removes the quota.
+    #[prost(uint64, optional, tag = "2")]
+    pub quota_bytes: ::core::option::Option<u64>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SetQuotaResponse {
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<
+        super::super::super::etcdserverpb::ResponseHeader,
+    >,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct BeginRestoreRequest {
@@ -320,6 +338,31 @@ pub mod tables_client {
                 .insert(GrpcMethod::new("synod.tables.v1.Tables", "Split"));
             self.inner.unary(req, path, codec).await
         }
+        /// Sets or removes the size from which a table refuses writes that add data. Needs the role `root`, and cluster version 5.
+        pub async fn set_quota(
+            &mut self,
+            request: impl tonic::IntoRequest<super::SetQuotaRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::SetQuotaResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/synod.tables.v1.Tables/SetQuota",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("synod.tables.v1.Tables", "SetQuota"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Creates a table of a backup, with its key and local indexes. Needs the rights to manage and to write the table.
         pub async fn begin_restore(
             &mut self,
@@ -427,6 +470,14 @@ pub mod tables_server {
             &self,
             request: tonic::Request<super::SplitRequest>,
         ) -> std::result::Result<tonic::Response<super::SplitResponse>, tonic::Status>;
+        /// Sets or removes the size from which a table refuses writes that add data. Needs the role `root`, and cluster version 5.
+        async fn set_quota(
+            &self,
+            request: tonic::Request<super::SetQuotaRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::SetQuotaResponse>,
+            tonic::Status,
+        >;
         /// Creates a table of a backup, with its key and local indexes. Needs the rights to manage and to write the table.
         async fn begin_restore(
             &self,
@@ -643,6 +694,49 @@ pub mod tables_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = SplitSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/synod.tables.v1.Tables/SetQuota" => {
+                    #[allow(non_camel_case_types)]
+                    struct SetQuotaSvc<T: Tables>(pub Arc<T>);
+                    impl<T: Tables> tonic::server::UnaryService<super::SetQuotaRequest>
+                    for SetQuotaSvc<T> {
+                        type Response = super::SetQuotaResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::SetQuotaRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Tables>::set_quota(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = SetQuotaSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -3,16 +3,13 @@
 use synod_access::FindingKind;
 use synod_files_server::{Rule, Usage};
 use synod_service::diagnosis::{Ranked, Span, about, advice, mebibytes, naming, roughly, worst};
+use synod_service::quota::{nearly_full_percent, ranked};
 use synod_service::{Finding, list};
 
 const BUCKET_NEARLY_FULL: FindingKind = FindingKind::new("bucket-nearly-full");
 const UPLOADS_ABANDONED: FindingKind = FindingKind::new("uploads-abandoned");
 const MEMBERS_WITHOUT_FILES: FindingKind = FindingKind::new("members-without-files");
 const VERSIONS_PILING_UP: FindingKind = FindingKind::new("versions-piling-up");
-
-/// The percentages of its quota from which a bucket is nearly full, as for a key space, and from which most uploads fail.
-const NEARLY_FULL_PERCENT: u64 = 90;
-const FULL_PERCENT: u64 = 99;
 
 /// An upload that is open for so long counts as abandoned. It is the shortest time that a lifecycle rule can name.
 const UPLOAD_AGE_MS_MAX: u64 = 86_400_000;
@@ -60,10 +57,7 @@ pub(crate) fn has_many_versions(usage: &Usage) -> bool {
 fn nearly_full(bucket: &BucketFacts) -> Option<Ranked> {
     let (BucketFacts { name, usage, .. }, quota) = (bucket, bucket.quota_bytes?);
     // A quota of 0 makes a bucket read-only on purpose.
-    let percent = usage.total_bytes().saturating_mul(100).checked_div(quota)?;
-    if percent < NEARLY_FULL_PERCENT {
-        return None;
-    }
+    let percent = nearly_full_percent(usage.total_bytes(), quota)?;
     let evidence = format!(
         "It uses {percent}% of {}: {} in objects, {} in old versions, and {} in open uploads.",
         mebibytes(quota),
@@ -76,7 +70,7 @@ fn nearly_full(bucket: &BucketFacts) -> Option<Ranked> {
                   `synod files bucket BUCKET --quota SIZE`.";
     let finding = about(BUCKET_NEARLY_FULL, format!("bucket {name}"), text, evidence)
         .remedy(remedy, &naming(&["files", "bucket"], name));
-    Some((percent, Finding { is_critical: percent >= FULL_PERCENT, ..finding }))
+    Some(ranked(percent, finding))
 }
 
 fn abandoned_uploads(bucket: &BucketFacts, span: Span) -> Option<Ranked> {

@@ -126,6 +126,7 @@ fn topic(source: &str, revision: i64, has_snapshot: bool) -> Topic {
         partitions: vec![DATA],
         settings: Settings::default(),
         created_ms: Some(1),
+        quota_bytes: None,
         feed,
     }
 }

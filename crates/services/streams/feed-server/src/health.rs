@@ -53,7 +53,8 @@ impl Feeds {
             "The feed of the topic '{}' is behind, and its source keeps its history meanwhile.",
             topic.name
         );
-        let remedy = "A large snapshot takes time. Otherwise see whether the topic's data groups have a majority and free space. \
+        let remedy = "A large snapshot takes time. Otherwise see whether the topic has reached its quota, and whether its \
+                      data groups have a majority and free space. \
                       `synod topic stop` lets the source be compacted.";
         self.raise(FEED_BEHIND, topic, text, remedy);
     }

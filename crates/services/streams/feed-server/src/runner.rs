@@ -259,11 +259,19 @@ impl Runner<'_> {
             self.until_former_lane_has_passed(former_source, revision).await?;
         }
         self.require_rights().await?;
-        self.require_feed_runs()?;
-        if entry.messages > 0 && !self.source.has_space_for_appends(self.lane.target) {
-            return Err(Interruption::retry("the topic has no space"));
+        let topic = self.require_feed_runs()?;
+        if entry.messages > 0 {
+            self.require_space(&topic).await?;
         }
         self.commit_unless_overtaken(entry.part).await
+    }
+
+    /// Without space, the position stays where it is, and the source keeps the changes behind it.
+    async fn require_space(&self, topic: &Topic) -> Result<(), Interruption> {
+        if !self.source.has_space_for_appends(self.lane.target) {
+            return Err(Interruption::retry("the topic has no space"));
+        }
+        self.feeds.streams.check_quota(topic).await.map_err(Interruption::retry)
     }
 
     /// Keeps the messages of an item in order when it has moved here from `source`.
@@ -286,11 +294,12 @@ impl Runner<'_> {
         self.users.require(self.follower.source()).await
     }
 
-    fn require_feed_runs(&self) -> Result<(), Interruption> {
+    /// Returns the topic as it is now.
+    fn require_feed_runs(&self) -> Result<Arc<Topic>, Interruption> {
         let topics = self.feeds.streams.topics().map_err(interruption)?;
-        let feed = topics.by_id(self.topic.id).and_then(|topic| topic.feed.as_ref());
-        match feed {
-            Some(feed) if feed.stop().is_none() => Ok(()),
+        let runs = |topic: &Topic| topic.feed.as_ref().is_some_and(|feed| feed.stop().is_none());
+        match topics.by_id(self.topic.id) {
+            Some(topic) if runs(topic) => Ok(Arc::clone(topic)),
             _ => Err(Interruption::retry("the feed has ended")),
         }
     }

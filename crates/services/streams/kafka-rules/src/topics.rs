@@ -28,6 +28,9 @@ const INTERNAL: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__sha
 /// The name of Kafka's log of metadata, which is no topic.
 const KAFKAS_LOG: &str = "__cluster_metadata";
 
+/// The name under which a record has the quota among its settings. No client can use it, because it is none of Kafka's.
+const QUOTA_SETTING: &str = "synod.quota.bytes";
+
 /// A topic.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Topic {
@@ -43,6 +46,8 @@ pub struct Topic {
     pub created_ms: Option<i64>,
     /// What writes its messages, if clients do not. Needs `created_ms`.
     pub feed: Option<Feed>,
+    /// The size from which it refuses messages. Only administrators change it. Needs cluster version 5.
+    pub quota_bytes: Option<u64>,
 }
 
 impl Topic {
@@ -66,6 +71,37 @@ impl Topic {
             return Err(Error::new(ErrorCode::INVALID_TOPIC_EXCEPTION, text));
         }
         check_writable(&self.name)
+    }
+
+    /// Refuses further messages if the topic has `used_bytes`, and they reach its quota.
+    ///
+    /// # Errors
+    /// The text says how to get space.
+    pub fn check_quota(&self, used_bytes: u64) -> Result<(), Error> {
+        let Some(quota_bytes) = self.quota_bytes.filter(|quota| used_bytes >= *quota) else {
+            return Ok(());
+        };
+        let text = format!(
+            "the topic '{}' has reached its quota of {quota_bytes} bytes: delete messages, shorten its retention, or raise \
+             the quota with `synod topic quota TOPIC SIZE`",
+            self.name
+        );
+        Err(Error::new(ErrorCode::POLICY_VIOLATION, text))
+    }
+
+    /// Refuses the deletion by a user who could then create the topic again without its quota.
+    ///
+    /// # Errors
+    /// It has a quota, and the user is no administrator.
+    pub fn check_deletable(&self, is_administrator: bool) -> Result<(), Error> {
+        if self.quota_bytes.is_none() || is_administrator {
+            return Ok(());
+        }
+        let text = format!(
+            "the topic '{}' has a quota, so only an administrator can delete it: ask one to delete it, or to remove the quota",
+            self.name
+        );
+        Err(Error::new(ErrorCode::CLUSTER_AUTHORIZATION_FAILED, text))
     }
 
     /// Like [`Topic::partition`].
@@ -101,8 +137,12 @@ impl Topic {
         let mut out = Writer::new();
         out.u8(RECORD_VERSION).raw(&self.id.0).varint(self.partitions.len() as u64);
         self.partitions.iter().for_each(|group| _ = out.varint(group.0));
-        out.varint(self.settings.0.len() as u64);
-        self.settings.0.iter().for_each(|(name, value)| _ = out.string(name).string(value));
+        let mut settings = self.settings.0.clone();
+        if let Some(quota_bytes) = self.quota_bytes {
+            settings.insert(QUOTA_SETTING.to_owned(), quota_bytes.to_string());
+        }
+        out.varint(settings.len() as u64);
+        settings.iter().for_each(|(name, value)| _ = out.string(name).string(value));
         if let Some(created_ms) = self.created_ms {
             out.signed(created_ms);
             self.feed.iter().for_each(|feed| feed.write(&mut out));
@@ -124,12 +164,17 @@ impl Topic {
             settings: Settings::default(),
             created_ms: None,
             feed: None,
+            quota_bytes: None,
         };
         for _ in 0..input.count("partitions")? {
             topic.partitions.push(GroupId(input.varint()?));
         }
         for _ in 0..input.count("settings")? {
             topic.settings.0.insert(input.string()?, input.string()?);
+        }
+        if let Some(text) = topic.settings.0.remove(QUOTA_SETTING) {
+            let quota_bytes = text.parse().map_err(|_| DecodeError::Invalid("a topic's quota"))?;
+            topic.quota_bytes = Some(quota_bytes);
         }
         topic.created_ms = (input.remaining() > 0).then(|| input.signed()).transpose()?;
         topic.feed = (input.remaining() > 0).then(|| Feed::read(input)).transpose()?;
@@ -287,6 +332,7 @@ impl Topics {
                 settings,
                 created_ms: None,
                 feed: None,
+                quota_bytes: None,
             },
             partitions,
             groups,

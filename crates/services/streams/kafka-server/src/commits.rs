@@ -73,6 +73,7 @@ impl Streams {
         is_retry: bool,
     ) -> Result<Vec<Share>, Error> {
         self.require_version_4("a commit with messages or offsets")?;
+        self.check_quotas(changes.0).await?;
         let now_ms = self.clock().stamp_ms().await.cast_signed();
         if !is_retry
             && !self.may_have_missed_marks()
@@ -82,6 +83,16 @@ impl Streams {
         }
         self.confirm_topics().await.map_err(|it| of_topics(&it))?;
         self.local_shares(user, changes, now_ms)
+    }
+
+    async fn check_quotas(&self, messages: &[Produce]) -> Result<(), Error> {
+        let topics = self.topics().map_err(|failure| of_topics(&failure))?;
+        for message in messages {
+            if let Some(topic) = topics.by_name(&message.topic) {
+                self.check_quota(topic).await?;
+            }
+        }
+        Ok(())
     }
 
     fn local_shares(

@@ -102,6 +102,7 @@ async fn queue(
     if !call.access.has_space_for_appends(group) {
         return Err(no_space());
     }
+    call.streams.check_quota(&topic).await?;
     let transaction = admission.admit(call, partition, &batch).await?;
     if topic.settings.retention_bytes().is_some() {
         call.streams.0.growth.add(batch.bytes().len());

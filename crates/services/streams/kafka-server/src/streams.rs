@@ -58,6 +58,7 @@ pub(crate) struct Shared {
     /// When a request last gave up waiting for a commit.
     pub(crate) commit_wait_failed: Mutex<Option<Instant>>,
     pub(crate) growth: Growth,
+    pub(crate) sizes: crate::quotas::Sizes,
     pub(crate) producers: crate::producers::Producers,
     pub(crate) refusals: Mutex<crate::refusals::Logged>,
     /// The cluster time as of which this node certainly knows every change of a topic.
@@ -111,6 +112,7 @@ impl Streams {
             turns: Turns::default(),
             commit_wait_failed: Mutex::default(),
             growth: Growth::default(),
+            sizes: crate::quotas::Sizes::default(),
             topics_confirmed_ms: 0.into(),
             compacted_bytes: 0.into(),
             disk_reads: BlockingWork::new(disk_reads_max()),

@@ -93,6 +93,7 @@ impl Streams {
         let delete = |topics: &Topics, _: &[GroupId]| {
             let topic = topics.by_name(name).filter(|topic| id.is_none_or(|id| id == topic.id));
             let topic = topic.ok_or_else(|| synod_kafka_rules::topics::unknown_topic(name))?;
+            topic.check_deletable(user.allows(&Need::Root))?;
             Ok((Topic::clone(topic), Some(topics.delete(topic))))
         };
         let topic = self.change_topic(user, (name, TopicUse::Manage), &delete).await?;

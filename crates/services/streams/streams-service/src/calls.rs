@@ -1,5 +1,5 @@
-//! Synod's own Streams service: shows topics, messages, consumer groups and transactions, creates and deletes topics and feeds, resets
-//! and restores offsets, and aborts transactions.
+//! Synod's own Streams service: shows topics, messages, consumer groups and transactions, creates and deletes topics and feeds, sets
+//! quotas, resets and restores offsets, and aborts transactions.
 
 use crate::limits::{HISTORY_STEP_SECONDS, STREAMS_PAGE_MAX};
 use crate::{StreamsMonitor, messages, reset, restore, transactions};
@@ -159,6 +159,17 @@ impl pb::streams_server::Streams for Streams {
                 deleted => deleted.map(|_| true).map_err(status_of)?,
             };
         Ok(Response::new(pb::DeleteTopicResponse { header: header_of(&call), deleted }))
+    }
+
+    async fn set_topic_quota(
+        &self,
+        request: Request<pb::SetTopicQuotaRequest>,
+    ) -> Result<Response<pb::SetTopicQuotaResponse>, Status> {
+        let (call, pb::SetTopicQuotaRequest { topic, quota_bytes }) = self.0.admit(request)?;
+        let streams = self.monitor_for(&call, Need::Root).await?.streams();
+        let quota_bytes = quota_bytes.filter(|bytes| *bytes > 0);
+        streams.set_quota(&call.access, &topic, quota_bytes).await.map_err(status_of)?;
+        Ok(Response::new(pb::SetTopicQuotaResponse { header: header_of(&call) }))
     }
 
     async fn list_consumer_groups(

@@ -13,6 +13,7 @@ use synod_consensus::{GroupId, StoreId};
 use synod_kafka_rules::topics::Topic;
 use synod_mvcc::Reader;
 use synod_partitions::{Partition, PartitionId, TopicId};
+use synod_service::quota::Measured;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
@@ -70,6 +71,19 @@ impl Hosts {
             found
         });
         join_all(groups).await.into_iter().flatten().collect()
+    }
+
+    /// The size that counts towards the quota of a topic.
+    pub(crate) fn measure(&self, topic: &Topic) -> impl Future<Output = Measured> + use<> {
+        let mut wanted = Wanted::default();
+        wanted.add_topic(topic);
+        let partition_count = topic.partitions.len();
+        let hosts = self.clone();
+        async move {
+            let extents = hosts.extents(wanted).await;
+            let bytes = extents.values().map(|extent| extent.bytes).sum();
+            Measured { bytes, is_complete: extents.len() == partition_count }
+        }
     }
 
     async fn of_any_host(&self, group: GroupId, partitions: &[PartitionId]) -> Option<Vec<Extent>> {

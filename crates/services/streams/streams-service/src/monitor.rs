@@ -55,6 +55,8 @@ impl StreamsMonitor {
         peers: Arc<dyn Peers>,
     ) -> Self {
         let hosts = Hosts::new(frontend.as_node().in_group(GroupId::META), peers);
+        let meter = hosts.clone();
+        streams.measure_topics_with(Box::new(move |topic| Box::pin(meter.measure(topic))));
         let series = Arc::new(Recent::shared_for(STREAM_SERIES_SHARED_FOR));
         frontend.extensions.insert(streams.clone());
         frontend.extensions.insert(partition_counts(streams.clone()));
@@ -319,6 +321,7 @@ fn summary(topic: &Topic, extents: &Extents) -> pb::Topic {
         messages: known().map(|it| it.end_offset.saturating_sub(it.start_offset)).sum(),
         bytes: known().map(|it| it.bytes).sum(),
         unavailable_partitions: partition_count - count(known()),
+        quota_bytes: topic.quota_bytes,
         feed: topic.feed.as_ref().map(|it| pb::Feed {
             source: it.source.clone(),
             key_space: it.key_space.clone(),

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use synod_catalog::{Creation, DataGroups, GroupNames, Loss, Pinning, Reserve, Service, Storage};
 use synod_consensus::GroupId;
-use synod_items::codec::Field;
+use synod_items::codec::{DecodeError, Field, Reader as Fields, Writer};
 use synod_mvcc::{Compare, IntentWrite, KeyRange, Part, Range, Reader, Revision};
 
 const PREFIX: &str = "t/";
@@ -53,8 +53,27 @@ pub struct Entry {
     pub table: Table,
     /// What only its protocol reads, such as tags.
     pub settings: Bytes,
+    /// The size from which it refuses writes that add data. Only administrators change it. Needs cluster version 5.
+    pub quota_bytes: Option<u64>,
     /// The revision of the catalog that wrote it.
     pub(crate) revision: Revision,
+}
+
+/// The record lacks the revision. Without a quota, it is the one that cluster version 4 reads.
+impl Field for Entry {
+    fn write(&self, out: &mut Writer) {
+        self.table.write(out);
+        self.settings.write(out);
+        if let Some(quota_bytes) = self.quota_bytes {
+            quota_bytes.write(out);
+        }
+    }
+
+    fn read(input: &mut Fields) -> Result<Self, DecodeError> {
+        let (table, settings) = Field::read(input)?;
+        let quota_bytes = (input.remaining() > 0).then(|| input.varint()).transpose()?;
+        Ok(Self { table, settings, quota_bytes, revision: Revision(0) })
+    }
 }
 
 fn key(name: &str) -> Bytes {
@@ -62,9 +81,8 @@ fn key(name: &str) -> Bytes {
 }
 
 impl Entry {
-    fn decode(value: Bytes, revision: Revision) -> Result<Self> {
-        let (table, settings) = Field::decode(value)?;
-        Ok(Self { table, settings, revision })
+    fn stored_at(value: Bytes, revision: Revision) -> Result<Self> {
+        Ok(Self { revision, ..Self::decode(value)? })
     }
 
     /// The table with a name in a state of the catalog, if the cluster has one.
@@ -73,7 +91,7 @@ impl Entry {
         let found = found.ok_or_else(|| {
             Error::NotFound(format!("Requested resource not found: Table: {name:.255} not found"))
         })?;
-        Self::decode(found.value, found.revision)
+        Self::stored_at(found.value, found.revision)
     }
 }
 
@@ -102,7 +120,7 @@ impl Session<'_> {
     pub fn entries(self) -> Result<Vec<Entry>> {
         let Some(catalog) = self.catalog()? else { return Ok(Vec::new()) };
         let found = catalog.range_stale(&Range::of(KeyRange::prefix(PREFIX)))?.keys;
-        found.into_iter().map(|it| Entry::decode(it.value, it.mod_revision)).collect()
+        found.into_iter().map(|it| Entry::stored_at(it.value, it.mod_revision)).collect()
     }
 
     /// A table as of now.
@@ -151,6 +169,7 @@ impl Session<'_> {
                     ..table.clone()
                 },
                 settings: settings.clone(),
+                quota_bytes: None,
                 revision: Revision(0),
             }))
         })
@@ -251,7 +270,7 @@ impl Session<'_> {
                 writes.push((layout::key(BACKFILL, *id), IntentWrite::Delete));
             }
         }
-        let record = new.as_ref().map(|it| (it.table.clone(), it.settings.clone()).encode());
+        let record = new.as_ref().map(Entry::encode);
         let catalog =
             parts.entry(self.cluster.groups()?.service.ok_or(Error::Unavailable)?).or_default();
         catalog.preconditions.push(unchanged(key(name), old.map_or(Revision(0), |it| it.revision)));

@@ -1,7 +1,7 @@
 //! What the procedures need from their node, and the retries that hold a request through elections and moves.
 
 use crate::limits::{BACKOFF_MAX, BACKOFF_MIN, REQUEST_TIMEOUT};
-use crate::{Error, Request, Result, Routed, Written};
+use crate::{Error, Request, Result, Routed, Table, Written};
 use bytes::Bytes;
 use futures::channel::oneshot;
 use futures::future::{BoxFuture, try_join_all};
@@ -72,6 +72,11 @@ pub trait Cluster: Send + Sync {
 
     /// Ends a turn, once its items have no intents.
     fn end_turn(&self, group: GroupId, id: u64) -> BoxFuture<'_, ()>;
+
+    /// The size of a table with a quota, as it was a moment ago. The simulator sets no quotas.
+    fn recent_bytes<'a>(&'a self, _table: &'a Table) -> BoxFuture<'a, u64> {
+        Box::pin(async { 0 })
+    }
 
     /// Only the simulator has one.
     fn injected_fault(&self) -> Option<TableFault> {
@@ -183,8 +188,10 @@ impl<'a> Session<'a> {
         let mut is_refreshed = false;
         loop {
             let error = match attempt().await {
-                // The table may just have been created, or replaced by one with other keys.
-                Err(Error::NotFound(_) | Error::Invalid(_)) if !is_refreshed => Error::Misrouted,
+                // The table may just have been created, or replaced by one with other keys, or have got a higher quota.
+                Err(Error::NotFound(_) | Error::Invalid(_) | Error::Limit(_)) if !is_refreshed => {
+                    Error::Misrouted
+                }
                 Err(error) if error.is_transient() => error,
                 result => return result,
             };

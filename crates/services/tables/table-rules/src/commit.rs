@@ -14,6 +14,7 @@
 //! The client's condition is evaluated only here. Groups compare revisions, and `Part::conditions` stays empty.
 
 use crate::draft::{Draft, stored, unchanged};
+use crate::host::Values;
 use crate::token::Token;
 use crate::{
     Action, Error, ItemWrite, Located, Reason, Request, Result, Session, Transaction, Written,
@@ -100,6 +101,11 @@ impl Session<'_> {
         if let Some((key, token)) = &transaction.token {
             self.check_token_in_other_groups(key, token, first_group)?;
         }
+        if let Err(refusal) = located.check_quotas(self, writes).await {
+            // The first attempt of this very transaction may have filled the table.
+            let is_retry = Box::pin(self.has_token_committed(&transaction, first_group)).await?;
+            return if is_retry { Ok(Vec::new()) } else { Err(refusal) };
+        }
         if located.keys.iter().all(|(group, _)| *group == first_group) {
             return self.ask(first_group, Request::Write(transaction)).await;
         }
@@ -109,6 +115,14 @@ impl Session<'_> {
         } else {
             Box::pin(self.write_in_groups(&located, &transaction)).await
         }
+    }
+
+    /// Whether `group`, which has the first item of a transaction, has its token.
+    async fn has_token_committed(self, transaction: &Transaction, group: GroupId) -> Result<bool> {
+        let Some((key, token)) = &transaction.token else { return Ok(false) };
+        let (_, mut found): Values = self.ask(group, Request::Get(vec![key.clone()])).await?;
+        let earlier = found.pop().flatten().map(|record| Token::decode(record.value));
+        token.has_committed(earlier.transpose()?)
     }
 
     /// Has the leader of the group with the lowest id commit a transaction over several groups.
@@ -214,6 +228,7 @@ impl Session<'_> {
     ) -> Result<(BTreeMap<GroupId, Part>, Option<usize>)> {
         let (located, transaction) = self.plan(writes, None)?;
         check_written_once(&transaction)?;
+        located.check_quotas(self, writes).await?;
         let mut drafts = located.fetch(self, Request::Get).await?;
         let failed = match self.evaluate(&located, &transaction, &mut drafts) {
             Ok(_) => None,

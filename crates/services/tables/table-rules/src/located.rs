@@ -4,7 +4,7 @@ use crate::draft::{Draft, Stored};
 use crate::host::Values;
 use crate::layout::{self, OWNERSHIP};
 use crate::table::Ownership;
-use crate::{Error, Request, Result, Session, Table};
+use crate::{Error, ItemWrite, Request, Result, Session, Table};
 use bytes::Bytes;
 use futures::future::try_join_all;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,6 +18,8 @@ use synod_transaction::{Snapshot, Wanted};
 #[derive(Debug, Default)]
 pub struct Located {
     tables: Vec<Table>,
+    /// For each table with a quota, its position in `tables`, and the quota in bytes.
+    quotas: Vec<(usize, u64)>,
     /// The group and the stored key of each item, in the order of the request. A token comes last.
     pub(crate) keys: Vec<(GroupId, Bytes)>,
 }
@@ -28,8 +30,34 @@ impl Located {
         if let Some(position) = self.tables.iter().position(|table| table.name == name) {
             return Ok(&self.tables[position]);
         }
-        self.tables.push(session.entry(name)?.table);
+        let entry = session.entry(name)?;
+        if let Some(quota_bytes) = entry.quota_bytes {
+            self.quotas.push((self.tables.len(), quota_bytes));
+        }
+        self.tables.push(entry.table);
         Ok(self.tables.last().expect("a table was just added"))
+    }
+
+    /// Refuses writes if one of them may add data to a table that has reached its quota.
+    pub(crate) async fn check_quotas(
+        &self,
+        session: Session<'_>,
+        writes: &[ItemWrite],
+    ) -> Result<()> {
+        for &(position, quota_bytes) in &self.quotas {
+            let table = &self.tables[position];
+            let may_grow = writes
+                .iter()
+                .any(|write| write.table == table.name && write.change.action.may_add_data());
+            if may_grow && session.cluster.recent_bytes(table).await >= quota_bytes {
+                return Err(Error::Limit(format!(
+                    "The table {} has reached its quota of {quota_bytes} bytes. Nothing was written: delete items, or raise \
+                     the quota with `synod table quota TABLE SIZE`",
+                    table.name
+                )));
+            }
+        }
+        Ok(())
     }
 
     /// The keys to read in each group.

@@ -183,6 +183,12 @@ impl Survey {
         self.of(table.id).flat_map(|it| &it.1.shards).map(|it| it.1).sum()
     }
 
+    /// Whether [`Survey::size`] has every shard of a table.
+    #[must_use]
+    pub fn has_all_shards(&self, table: &Table) -> bool {
+        table.shards.iter().all(|shard| self.shard(table, shard.hashes).is_some())
+    }
+
     /// The most bytes that one group has of a table.
     #[must_use]
     pub fn largest_part(&self, table: &Table) -> u64 {
@@ -320,9 +326,8 @@ impl Survey {
             self.of(id).map(|(group, it)| (group, unchanged(key.clone(), it.revision))).collect();
         let (name, settings) =
             (table.name.clone(), old.map(|it| it.settings.clone()).unwrap_or_default());
-        session
-            .replace(old, Some(Entry { table, settings, revision: Revision(0) }), preconditions)
-            .await
-            .map(|()| name)
+        let quota_bytes = old.and_then(|entry| entry.quota_bytes);
+        let repaired = Entry { table, settings, quota_bytes, revision: Revision(0) };
+        session.replace(old, Some(repaired), preconditions).await.map(|()| name)
     }
 }

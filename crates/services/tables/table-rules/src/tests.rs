@@ -1,9 +1,13 @@
 use crate::limits::TOKEN_AGE_MS_MAX;
 use crate::token::Token;
-use crate::{Attribute, Error, Hashes, IndexKind, KeySchema, Shard, Table, Transaction, layout};
+use crate::{
+    Action, Attribute, Entry, Error, Hashes, IndexKind, KeySchema, Shard, Table, Transaction,
+    layout,
+};
 use synod_consensus::GroupId;
 use synod_items::codec::Field;
-use synod_items::{Item, Scalar};
+use synod_items::{Item, Placeholders, Scalar};
+use synod_mvcc::Revision;
 
 fn table() -> Table {
     let key = |name: &str, kind| KeySchema(vec![Attribute { name: name.into(), kind }]);
@@ -76,4 +80,29 @@ fn a_transaction_is_not_evaluated_once_the_token_of_its_retry_may_be_gone() {
     let late = Transaction { writes: Vec::new(), token: Some(token), rights: 0 };
     let result = late.apply(&mut [], |_| 0, began_ms + TOKEN_AGE_MS_MAX + 1);
     assert_eq!(result, Err(Error::Unknown));
+}
+
+#[test]
+fn only_a_quota_changes_the_record_in_the_catalog() {
+    let settings = bytes::Bytes::from_static(b"{}");
+    let of_version_4 = (table(), settings.clone()).encode();
+    let unlimited = Entry { table: table(), settings, quota_bytes: None, revision: Revision(0) };
+    assert_eq!(unlimited.encode(), of_version_4);
+    let limited = Entry { quota_bytes: Some(300), ..unlimited.clone() };
+    assert_eq!(limited.encode(), [&of_version_4[..], b"\xac\x02"].concat());
+    for entry in [unlimited, limited] {
+        assert_eq!(Entry::decode(entry.encode()).unwrap(), entry);
+    }
+}
+
+#[test]
+fn a_quota_lets_everything_pass_that_cannot_add_data() {
+    let update = |text| {
+        let mut placeholders = Placeholders::new(Default::default(), Default::default());
+        Action::Update(placeholders.update(text).unwrap())
+    };
+    let adding = [Action::Put, update("SET one = two"), update("SET one = two REMOVE note")];
+    assert!(adding.iter().all(Action::may_add_data));
+    let others = [Action::Delete, Action::Check, update("REMOVE note")];
+    assert!(!others.iter().any(Action::may_add_data));
 }

@@ -23,6 +23,17 @@ pub enum Action {
 
 variants!(Action: 1 Put, 2 Update(update), 3 Delete, 4 Check);
 
+impl Action {
+    /// Whether it can make a table larger, whatever is stored.
+    pub(crate) fn may_add_data(&self) -> bool {
+        match self {
+            Self::Put => true,
+            Self::Update(update) => update.creates(),
+            Self::Delete | Self::Check => false,
+        }
+    }
+}
+
 /// A write, without its item.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Change {

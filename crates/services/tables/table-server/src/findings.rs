@@ -45,7 +45,7 @@ pub(crate) fn report_if_skewed(node: &Node, table: &Table, survey: &Survey) {
 }
 
 fn is_skewed(table: &Table, survey: &Survey, group_bytes: u64) -> bool {
-    let is_measured = table.shards.iter().all(|shard| survey.shard(table, shard.hashes).is_some());
+    let is_measured = survey.has_all_shards(table);
     let other_groups = table.groups().len() as u64 - 1;
     if !is_measured || table.is_busy() || other_groups == 0 {
         return false;

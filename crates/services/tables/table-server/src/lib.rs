@@ -39,7 +39,7 @@ pub use snapshot::Snapshot;
 
 use bytes::Bytes;
 use node::Node;
-use rights::{needs_to_manage, refusal};
+use rights::{check_deletable, needs_to_manage, refusal};
 use std::sync::Arc;
 use synod_access::{Access, AccessControl, Peers};
 use synod_auth::{Need, TableUse};
@@ -165,7 +165,26 @@ impl Tables {
         name: &str,
         check: fn(&Entry) -> Result<()>,
     ) -> Result<Entry> {
+        let check = &|entry: &Entry| check_deletable(user, entry).and_then(|()| check(entry));
         self.run(user, &needs_to_manage(user, name), |session| session.delete(name, check)).await
+    }
+
+    /// Sets or removes the quota of a table, for an administrator.
+    pub async fn set_quota(
+        &self,
+        user: &Access,
+        name: &str,
+        quota_bytes: Option<u64>,
+    ) -> Result<()> {
+        ensure!(
+            quota_bytes.is_none() || self.node.has_version_5(),
+            "The quota of a table needs cluster version 5: run `synod cluster upgrade`"
+        );
+        let change = &|entry: &mut Entry| {
+            entry.quota_bytes = quota_bytes;
+            Ok(())
+        };
+        self.run(user, &[Need::Root], |session| session.alter(name, change)).await.map(drop)
     }
 
     /// Has a table spread over so many groups, or over twice as many as now. The moves follow in the background.

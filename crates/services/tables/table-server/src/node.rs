@@ -19,7 +19,10 @@ use synod_catalog::ServiceGroups;
 use synod_consensus::GroupId;
 use synod_mvcc::{Commit, Part, Reader, RightsCheck, TransactionCommand, TransactionId};
 use synod_service::Leader;
-use synod_table_rules::{Cluster, Error, Request, Result, Routed, TABLES, Written};
+use synod_service::quota::{Measured, RecentSizes};
+use synod_table_rules::{
+    Cluster, Error, Request, Result, Routed, Session, Survey, TABLES, Table, Written,
+};
 use synod_transaction::{Snapshot, Spec, Wanted};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
@@ -46,6 +49,8 @@ pub(crate) struct Shared {
     pub(crate) counters: Counters,
     pub(crate) peers: Arc<dyn Peers>,
     pub(crate) calls: Calls,
+    /// Those of the tables with a quota that this node has lately written to, by id.
+    sizes: RecentSizes<u64>,
     /// One permit for each thread that reads ranges.
     readers: Semaphore,
     started: Instant,
@@ -93,6 +98,7 @@ impl Node {
             counters: Counters::default(),
             peers,
             calls: Calls::default(),
+            sizes: RecentSizes::default(),
             readers: Semaphore::new(READERS_MAX),
             started: Instant::now(),
             has_version_5: AtomicBool::new(false),
@@ -129,6 +135,12 @@ impl Node {
         }
     }
 
+    /// The size that counts towards the quota of a table.
+    async fn measure(self, table: Table) -> Measured {
+        let survey = Survey::take(Session::of_node(&self), Some(&table)).await.unwrap_or_default();
+        Measured { bytes: survey.size(&table).bytes, is_complete: survey.has_all_shards(&table) }
+    }
+
     /// Creates the catalog and the table groups that the cluster lacks for its members, or to have `at_least` so many.
     pub(crate) async fn create_groups(&self, at_least: usize) -> Result<()> {
         self.shared.meta.create_data_groups(&TABLES, at_least).await.map_err(unavailable)
@@ -142,6 +154,10 @@ impl Cluster for Node {
 
     fn groups(&self) -> Result<Arc<ServiceGroups>> {
         self.shared.finder.known().map_err(unavailable)
+    }
+
+    fn recent_bytes<'a>(&'a self, table: &'a Table) -> BoxFuture<'a, u64> {
+        Box::pin(self.shared.sizes.bytes(table.id, || self.clone().measure(table.clone())))
     }
 
     fn has_version_5(&self) -> bool {

@@ -3,7 +3,7 @@
 use crate::node::error_of;
 use synod_access::{Access, Failure, Refused};
 use synod_auth::{Denied, Need, TableUse};
-use synod_table_rules::{Action, Error, ItemKey, ItemWrite};
+use synod_table_rules::{Action, Entry, Error, ItemKey, ItemWrite};
 
 /// The right to use one table.
 #[must_use]
@@ -38,6 +38,17 @@ pub(crate) fn needs_to_manage(user: &Access, table: &str) -> [Need; 1] {
     let needs = needs_for(table, TableUse::Manage);
     user.depend_on(needs[0].clone());
     needs
+}
+
+/// Refuses the deletion by a user who could then create the table again without its quota.
+pub(crate) fn check_deletable(user: &Access, entry: &Entry) -> Result<(), Error> {
+    if entry.quota_bytes.is_none() || user.allows(&Need::Root) {
+        return Ok(());
+    }
+    Err(Error::Denied(format!(
+        "The table {} has a quota, so only an administrator can delete it: ask one to delete it, or to remove the quota",
+        entry.table.name
+    )))
 }
 
 /// The error of a request that was not authorized. It names the first right that the user lacks.

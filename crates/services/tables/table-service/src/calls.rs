@@ -91,6 +91,19 @@ impl pb::tables_server::Tables for Service {
         }))
     }
 
+    async fn set_quota(
+        &self,
+        request: Request<pb::SetQuotaRequest>,
+    ) -> Result<Response<pb::SetQuotaResponse>, Status> {
+        let (call, pb::SetQuotaRequest { table, quota_bytes }) = self.0.admit(request)?;
+        call.access.require_root().await.map_err(failure)?;
+        let tables = self.1.as_ref().ok_or_else(not_here)?;
+        let quota_bytes = quota_bytes.filter(|bytes| *bytes > 0);
+        tables.set_quota(&call.access, &table, quota_bytes).await.map_err(status_of)?;
+        let header = Some(header::without_revision(&call));
+        Ok(Response::new(pb::SetQuotaResponse { header }))
+    }
+
     async fn begin_restore(
         &self,
         request: Request<pb::BeginRestoreRequest>,
@@ -163,7 +176,7 @@ async fn described(
             .map(|it| pb::Attribute { name: it.name.clone(), kind: format!("{:?}", it.kind) })
             .collect()
     };
-    let table = |Entry { table, .. }: &Entry| pb::Table {
+    let table = |Entry { table, quota_bytes, .. }: &Entry| pb::Table {
         name: table.name.clone(),
         key: key(&table.key),
         indexes: table
@@ -184,6 +197,7 @@ async fn described(
         items: survey.size(table).items,
         bytes: survey.size(table).bytes,
         created_ms: table.created_ms,
+        quota_bytes: *quota_bytes,
     };
     Ok(entries.iter().map(table).collect())
 }

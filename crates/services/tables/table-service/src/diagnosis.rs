@@ -1,11 +1,13 @@
-//! Tables whose items will never expire, although they have a time to live.
+//! Tables that reach their quota, or whose items will never expire, although they have a time to live.
 
 use synod_access::FindingKind;
 use synod_items::{Item, Value};
 use synod_service::Finding;
-use synod_service::diagnosis::{about, naming, worst};
+use synod_service::diagnosis::{Ranked, about, mebibytes, naming, worst};
+use synod_service::quota::{nearly_full_percent, ranked};
 
 const ITEMS_NEVER_EXPIRE: FindingKind = FindingKind::new("items-never-expire");
+const TABLE_NEARLY_FULL: FindingKind = FindingKind::new("table-nearly-full");
 
 /// As seconds, this is after the year 5000. As milliseconds, it is in 1973.
 const EXPIRY_SECONDS_MAX: u64 = 100_000_000_000;
@@ -26,4 +28,15 @@ pub(crate) fn find(samples: &[Sample]) -> Vec<Finding> {
             (unusable as u64, finding.remedy(remedy, &naming(&["table", "describe"], name)))
         })
     }))
+}
+
+pub(crate) fn nearly_full(name: &str, used_bytes: u64, quota_bytes: u64) -> Option<Ranked> {
+    let percent = nearly_full_percent(used_bytes, quota_bytes)?;
+    let text = "A table is near its quota, at which it refuses puts and updates.";
+    let evidence = format!("It uses {percent}% of {}.", mebibytes(quota_bytes));
+    let remedy = "Delete items, give them a time to live, or raise the quota with \
+                  `synod table quota TABLE SIZE`.";
+    let finding = about(TABLE_NEARLY_FULL, format!("table {name}"), text, evidence)
+        .remedy(remedy, &naming(&["table", "describe"], name));
+    Some(ranked(percent, finding))
 }

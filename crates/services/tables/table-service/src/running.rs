@@ -7,10 +7,11 @@ use futures::future::BoxFuture;
 use synod_api::synod::tables::v1::tables_server::TablesServer;
 use synod_frontend::http::Services;
 use synod_frontend::{Frontend, MetricsText};
+use synod_service::diagnosis::worst;
 use synod_service::{
     Examination, Finding, Reported, RunningService, ServiceBase, ServiceReport, limited,
 };
-use synod_table_rules::{Hashes, Query, Select, Selection, Table};
+use synod_table_rules::{Entry, Hashes, Query, Select, Selection, Survey, Table};
 use synod_table_server::Tables;
 use tonic::service::Routes;
 
@@ -24,6 +25,16 @@ pub fn add_calls(routes: Routes, base: &ServiceBase, tables: Option<Tables>) -> 
 }
 
 impl RunningTables {
+    async fn find_nearly_full(&self, entries: &[Entry]) -> Vec<Finding> {
+        if entries.iter().all(|entry| entry.quota_bytes.is_none()) {
+            return Vec::new();
+        }
+        let survey = Survey::take(self.0.as_node(), None).await.unwrap_or_default();
+        worst(entries.iter().filter_map(|Entry { table, quota_bytes, .. }| {
+            diagnosis::nearly_full(&table.name, survey.size(table).bytes, (*quota_bytes)?)
+        }))
+    }
+
     /// Reads the first items of a table; `None` unless it has a time to live.
     async fn sample(&self, table: &Table) -> Option<Sample> {
         let attribute = table.time_to_live()?;
@@ -67,14 +78,17 @@ impl RunningService for RunningTables {
 
     fn diagnose<'a>(&'a self, asked: Examination<'a>) -> BoxFuture<'a, Vec<Finding>> {
         Box::pin(async move {
+            let entries = self.0.list(asked.node).await.unwrap_or_default();
+            let mut findings = self.find_nearly_full(&entries).await;
             let mut samples = Vec::new();
-            for entry in self.0.list(asked.node).await.unwrap_or_default() {
+            for entry in entries {
                 samples.extend(self.sample(&entry.table).await);
                 if samples.len() == EXAMINED_TABLES_MAX {
                     break;
                 }
             }
-            diagnosis::find(&samples)
+            findings.extend(diagnosis::find(&samples));
+            findings
         })
     }
 

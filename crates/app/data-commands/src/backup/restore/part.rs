@@ -143,3 +143,11 @@ pub(super) fn counts(
         ..Report::default()
     }
 }
+
+/// Says that a restored topic or table lacks its quota, which only an administrator can set. `kind` is `topic` or `table`.
+pub(super) fn warn_of_lost_quota(kind: &str, name: &str, quota_bytes: u64, problem: &Problem) {
+    eprintln!(
+        "WARNING: the {kind} is complete, but may lack its quota: {}. An administrator sets it with `synod {kind} quota {name} {quota_bytes}`",
+        problem.reason().trim_end_matches('.')
+    );
+}

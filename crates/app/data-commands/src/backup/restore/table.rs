@@ -1,7 +1,7 @@
 //! `synod backup restore --table`: creates the table, fills it, and then gives it the rest of its definition.
 
 use super::Restore;
-use super::part::{LocalCopy, Pages, batches, counts, lacks, send, unreadable};
+use super::part::{LocalCopy, Pages, batches, counts, lacks, send, unreadable, warn_of_lost_quota};
 use bytes::Bytes;
 use futures::stream::{FuturesUnordered, TryStreamExt};
 use std::collections::BTreeMap;
@@ -47,6 +47,10 @@ impl Restore {
         };
         let items = target.fill(&saved).await.map_err(incomplete)?;
         target.finish(&saved).await.map_err(incomplete)?;
+        if let Some(quota_bytes) = saved.quota_bytes {
+            // Only now, because a table may have more than its quota.
+            target.restore_quota(quota_bytes).await;
+        }
         if let Some(attribute) = saved.table.time_to_live() {
             eprintln!(
                 "the time to live is on again, and deletes the items whose `{attribute}` has passed"
@@ -67,6 +71,7 @@ impl Restore {
 struct TableCopy {
     table: Table,
     settings: Bytes,
+    quota_bytes: Option<u64>,
     /// Has the owner of each shard.
     groups: BTreeMap<GroupId, LocalCopy>,
 }
@@ -93,7 +98,7 @@ impl TableCopy {
         if table.shards.iter().any(|shard| !groups.contains_key(&shard.group)) {
             return Err(lacks(backup, format!("only some shards of the table {name}")));
         }
-        Ok(Self { table, settings: entry.settings, groups })
+        Ok(Self { table, settings: entry.settings, quota_bytes: entry.quota_bytes, groups })
     }
 }
 
@@ -164,6 +169,17 @@ impl<'a> NewTable<'a> {
             TablesClient::new(channel).finish_restore(request.clone()).await
         });
         finished.await.map(drop)
+    }
+
+    async fn restore_quota(&self, quota_bytes: u64) {
+        let request =
+            &pb::SetQuotaRequest { table: self.name.to_owned(), quota_bytes: Some(quota_bytes) };
+        let set = send(self.cluster, Kind::Repeatable, |channel| async {
+            TablesClient::new(channel).set_quota(request.clone()).await
+        });
+        if let Err(problem) = set.await {
+            warn_of_lost_quota("table", self.name, quota_bytes, &problem);
+        }
     }
 
     /// Waits until clients can query every index.

@@ -1,9 +1,11 @@
 //! `synod backup restore --topic`: creates the topic, and produces its committed messages again.
 
-use super::part::{LocalCopy, counts, unreadable};
+use super::part::{LocalCopy, counts, send, unreadable, warn_of_lost_quota};
 use super::{Restore, not_restored};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use synod_api::synod::streams::v1::{CreateTopicRequest, Setting, streams_client::StreamsClient};
+use synod_api::synod::streams::v1::{
+    CreateTopicRequest, SetTopicQuotaRequest, Setting, streams_client::StreamsClient,
+};
 use synod_backup::{Backup, BackupDirectory};
 use synod_cli::Global;
 use synod_cli::connection::Cluster;
@@ -76,7 +78,21 @@ impl Restore {
                 problem.reason()
             ))
         })?;
+        if let Some(quota_bytes) = topic.quota_bytes {
+            // Only now, because a topic may have more than its quota.
+            restore_quota(&cluster, new_name, quota_bytes).await;
+        }
         Ok(counts(&backup, [("partitions", topic.partitions.len() as u64), ("messages", messages)]))
+    }
+}
+
+async fn restore_quota(cluster: &Cluster, name: &str, quota_bytes: u64) {
+    let request = &SetTopicQuotaRequest { topic: name.to_owned(), quota_bytes: Some(quota_bytes) };
+    let set = send(cluster, Kind::Repeatable, |channel| async {
+        StreamsClient::new(channel).set_topic_quota(request.clone()).await
+    });
+    if let Err(problem) = set.await {
+        warn_of_lost_quota("topic", name, quota_bytes, &problem);
     }
 }
 

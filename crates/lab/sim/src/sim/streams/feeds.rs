@@ -174,6 +174,7 @@ impl Sim {
             partitions,
             settings: Settings::default(),
             created_ms: Some(0),
+            quota_bytes: None,
             feed,
         };
         self.streams.feeds.push(SimulatedFeed { topic, start });

@@ -28,6 +28,11 @@ fn state(name: &str) -> Cell {
     })
 }
 
+/// Also shows the quota, if the topic has one.
+fn size(topic: &pb::Topic) -> Cell {
+    Cell::usage(topic.bytes, topic.quota_bytes.unwrap_or(0))
+}
+
 fn unavailable() -> Cell {
     Cell::plain("unavailable").tone(Tone::Warning)
 }
@@ -44,7 +49,7 @@ pub(crate) async fn topics(visitor: Visitor) -> Result<Page, Problem> {
     let listed = answer(StreamsClient::new(visitor.channel()).list_topics(request)).await?;
     let row = |it: &pb::Topic| {
         let partitions = Cell::count(it.partition_count.into());
-        vec![topic_cell(&it.name), partitions, Cell::count(it.messages), Cell::size(it.bytes)]
+        vec![topic_cell(&it.name), partitions, Cell::count(it.messages), size(it)]
     };
     let last = listed.topics.last().filter(|_| listed.more);
     let section = Section::new("topics", "")
@@ -71,7 +76,7 @@ pub(crate) async fn topic(visitor: Visitor) -> Result<Page, Problem> {
         .note_if(it.unavailable_partitions > 0, INCOMPLETE)
         .fact("Name", Cell::whole(&it.name))
         .fact("Messages", Cell::count(it.messages))
-        .fact("Size", Cell::size(it.bytes))
+        .fact("Size", size(&it))
         .next("Show the messages", messages_of(0))
         .command(visitor.command(&["topic", "describe"], shell::name(&it.name)));
     let facts = it.feed.iter().fold(facts, |facts, feed| {

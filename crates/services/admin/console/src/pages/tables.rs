@@ -41,7 +41,7 @@ pub(crate) async fn list(visitor: Visitor) -> Result<Page, Problem> {
             name,
             key(&it.key),
             Cell::count(it.items),
-            Cell::size(it.bytes),
+            Cell::usage(it.bytes, it.quota_bytes.unwrap_or(0)),
             Cell::count(it.groups.into()),
             state(it),
         ]
@@ -66,6 +66,7 @@ pub(crate) async fn one(visitor: Visitor) -> Result<Page, Problem> {
         .fact("Table", Cell::whole(&table.name))
         .fact("Key", key(&table.key))
         .fact("State", state(&table))
+        .fact("Size", Cell::usage(table.bytes, table.quota_bytes.unwrap_or(0)))
         .fact(
             "Time to live",
             Cell::data(if table.time_to_live.is_empty() { "none" } else { &table.time_to_live }),

@@ -1,0 +1,171 @@
+//! What the size quotas of services share: the recent sizes by which a member admits writes, and the threshold of the warning.
+//!
+//! A topic or a table is spread over groups, so no replica knows its size. A member measures it when a write needs it, and never
+//! otherwise.
+
+use crate::Finding;
+use crate::diagnosis::Ranked;
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout_at};
+
+/// The percentage of its quota from which something is nearly full, as for a key space.
+const NEARLY_FULL_PERCENT: u64 = 90;
+
+/// The percentage from which writes fail, or are about to.
+const FULL_PERCENT: u64 = 99;
+
+/// The least time between two measurements of one size. Clients can exceed a quota by what they write in this time.
+const MEASURE_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Writes wait for a measurement if the last one is older. Steady writers never wait, even while a group is down.
+const SIZE_AGE_MAX: Duration = Duration::from_secs(5);
+
+/// How long they wait. A group that is down must not stop the writes to the others.
+const MEASURE_WAIT: Duration = Duration::from_secs(1);
+
+/// A size is forgotten after so long without a write, so that those of deleted topics and tables do not pile up.
+const SIZE_KEPT: Duration = Duration::from_secs(600);
+
+/// The share of a quota that is used, in percent, if that is worth a warning.
+#[must_use]
+pub fn nearly_full_percent(used_bytes: u64, quota_bytes: u64) -> Option<u64> {
+    let percent = used_bytes.saturating_mul(100).checked_div(quota_bytes)?;
+    (percent >= NEARLY_FULL_PERCENT).then_some(percent)
+}
+
+/// Ranks the warning about a quota of which `percent` are used, and makes it critical if writes fail.
+#[must_use]
+pub fn ranked(percent: u64, finding: Finding) -> Ranked {
+    (percent, Finding { is_critical: percent >= FULL_PERCENT, ..finding })
+}
+
+/// The result of asking the groups of a topic or table for its size.
+#[derive(Clone, Copy, Debug)]
+pub struct Measured {
+    /// The sum over the groups that have responded.
+    pub bytes: u64,
+    /// Whether all have.
+    pub is_complete: bool,
+}
+
+/// The sizes that this member has measured lately, by the id of a topic or table.
+#[derive(Debug)]
+pub struct RecentSizes<Id>(Mutex<BTreeMap<Id, Measurement>>);
+
+#[derive(Clone, Debug)]
+struct Measurement {
+    began: Instant,
+    /// Until when writes wait for its result.
+    awaited_until: Instant,
+    /// The previous size, and then its result. The channel closes when the measurement ends.
+    bytes: watch::Receiver<u64>,
+}
+
+impl<Id> Default for RecentSizes<Id> {
+    fn default() -> Self {
+        Self(Mutex::default())
+    }
+}
+
+impl<Id: Ord> RecentSizes<Id> {
+    /// The size to admit a write by; 0 until it is known. It runs `measure` in the background if that is due.
+    pub async fn bytes<F>(&self, id: Id, measure: impl FnOnce() -> F) -> u64
+    where
+        F: Future<Output = Measured> + Send + 'static,
+    {
+        let Measurement { awaited_until, mut bytes, .. } = self.newest(id, measure);
+        if Instant::now() < awaited_until {
+            // After a timeout, the previous size must do.
+            _ = timeout_at(awaited_until, bytes.changed()).await;
+        }
+        *bytes.borrow()
+    }
+
+    fn newest<F>(&self, id: Id, measure: impl FnOnce() -> F) -> Measurement
+    where
+        F: Future<Output = Measured> + Send + 'static,
+    {
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let last = all.get(&id);
+        if let Some(last) = last.filter(|last| !last.is_due_again()) {
+            return last.clone();
+        }
+        let next = Measurement::begin(last, measure());
+        all.retain(|_, other| other.began.elapsed() < SIZE_KEPT);
+        all.insert(id, next.clone());
+        next
+    }
+}
+
+impl Measurement {
+    fn begin(
+        last: Option<&Self>,
+        measuring: impl Future<Output = Measured> + Send + 'static,
+    ) -> Self {
+        let last_bytes = last.map_or(0, |last| *last.bytes.borrow());
+        let (sender, bytes) = watch::channel(last_bytes);
+        tokio::spawn(async move {
+            let Measured { bytes, is_complete } = measuring.await;
+            // A group that is down still has its data.
+            sender.send_replace(if is_complete { bytes } else { bytes.max(last_bytes) });
+        });
+        let began = Instant::now();
+        let is_last_recent = last.is_some_and(|last| last.began.elapsed() <= SIZE_AGE_MAX);
+        let awaited_until = if is_last_recent { began } else { began + MEASURE_WAIT };
+        Self { began, awaited_until, bytes }
+    }
+
+    fn is_due_again(&self) -> bool {
+        let has_ended = self.bytes.has_changed().is_err();
+        has_ended && self.began.elapsed() >= MEASURE_INTERVAL
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::future::{Ready, pending, ready};
+    use tokio::time::sleep;
+
+    fn whole(bytes: u64) -> Ready<Measured> {
+        ready(Measured { bytes, is_complete: true })
+    }
+
+    fn not_due() -> Ready<Measured> {
+        panic!("no measurement is due")
+    }
+
+    #[test]
+    fn the_warning_begins_at_nine_tenths() {
+        let percents = [899, 900, 2000].map(|used| nearly_full_percent(used, 1000));
+        assert_eq!(percents, [None, Some(90), Some(200)]);
+        assert_eq!(nearly_full_percent(1, 0), None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_write_after_a_pause_waits_for_the_measurement() {
+        let sizes = RecentSizes::default();
+        assert_eq!(sizes.bytes(1, || whole(10)).await, 10);
+        assert_eq!(sizes.bytes(1, not_due).await, 10);
+        sleep(MEASURE_INTERVAL).await;
+        assert_eq!(sizes.bytes(1, || whole(20)).await, 10);
+        sleep(MEASURE_INTERVAL / 2).await;
+        assert_eq!(sizes.bytes(1, not_due).await, 20);
+        sleep(SIZE_AGE_MAX).await;
+        assert_eq!(sizes.bytes(1, || whole(5)).await, 5);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_group_that_is_down_neither_frees_space_nor_stops_writes() {
+        let sizes = RecentSizes::default();
+        assert_eq!(sizes.bytes(1, || whole(10)).await, 10);
+        sleep(2 * SIZE_AGE_MAX).await;
+        assert_eq!(sizes.bytes(1, || ready(Measured { bytes: 3, is_complete: false })).await, 10);
+        sleep(2 * SIZE_AGE_MAX).await;
+        assert_eq!(sizes.bytes(1, pending).await, 10);
+        assert_eq!(sizes.bytes(1, not_due).await, 10);
+    }
+}
