@@ -1,6 +1,7 @@
 """Produces the troubles of consumer groups on real nodes, and expects each as the first finding."""
 
 import contextlib
+import re
 import subprocess
 from collections.abc import Iterator
 from typing import Any
@@ -8,9 +9,10 @@ from typing import Any
 import pytest
 
 from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect, wait_for
-from tests.harness.cluster import Cluster
+from tests.harness.cluster import CLIENT_PORT, Cluster
 from tests.harness.run import Run
 from tests.lab.findings import call, diagnose, expect_first, expect_none, step
+from tests.monitoring.prometheus import fetch
 from tests.streams.installs import library
 from tests.streams.nodes import streams_cluster
 from tests.streams.wire import EARLIEST, leader
@@ -174,3 +176,44 @@ def test_consumer_groups(run: Run) -> None:
     with streams_cluster(run, "--test-cluster", size=5, user=None) as cluster:
         for trouble in (by_age, by_size, slow, stalled, held_back, unavailable):
             trouble(run, cluster)
+
+
+def test_aborted_messages_are_nothing_to_read(run: Run) -> None:
+    """A consumer before an aborted transaction is not stalled and loses nothing, until a real message follows."""
+    def stall_seconds() -> float:
+        metrics = fetch(f"http://{cluster.host('n1')}:{CLIENT_PORT}/metrics").decode()
+        [seconds] = re.findall(r"(?m)^synod_streams_consumer_stall_seconds\S* (\S+)", metrics)
+        return float(seconds)
+
+    def described() -> Any:
+        return cluster.read("topic", "describe", "orders")["partitions"][0]
+
+    with streams_cluster(run, "--test-cluster", size=1, user=None) as cluster:
+        cluster.run("topic", "create", "orders", "--config=retention.ms=3600000")
+        producer = library("confluent_kafka").Producer({
+            "bootstrap.servers": cluster.brokers(), "transactional.id": "shop"})
+        producer.init_transactions(TIMEOUT_SECONDS)
+        for end in (producer.commit_transaction, producer.abort_transaction):
+            producer.begin_transaction()
+            for _ in range(5):
+                producer.produce("orders", b"order")
+            producer.flush(TIMEOUT_SECONDS)
+            end(TIMEOUT_SECONDS)
+        wait_for("both markers", lambda: described()["end_offset"] == 12)
+        with member(cluster, "orders", "mail") as consumer:
+            messages = consumer.consume(5, TIMEOUT_SECONDS / 3)
+            expect(len(messages) == 5, f"the consumer gets {messages}")
+            consumer.commit(messages[-1], asynchronous=False)
+            for seconds in (1, 3000):
+                sample_after(cluster, "mail", seconds)
+            expect(stall_seconds() == 0, "the consumer counts as stalled")
+            expect_none(cluster)
+            step(cluster, 700)
+            wait_for("the retention", lambda: described()["start_offset"] == 12)
+            expect_none(cluster)
+
+            produce(cluster, "orders", 10)
+            for seconds in (1, 130):
+                sample_after(cluster, "mail", seconds)
+            expect_first(run, cluster, "consumer-stalled", "consumer group mail, topic orders", MEMBER)
+            expect(stall_seconds() >= 120, "the metric misses a stalled consumer")

@@ -21,6 +21,7 @@ pub mod feed;
 pub mod groups;
 pub mod limits;
 pub mod producers;
+pub mod readable;
 pub mod retention;
 pub mod sasl;
 mod service;

@@ -1,6 +1,7 @@
 //! Topics, brokers, batches and retention on a key space without replication.
 
 mod compaction;
+mod readable;
 mod transactions;
 
 use crate::brokers::{Address, Brokers};
@@ -116,6 +117,26 @@ fn a_topic_keeps_its_time_of_creation_and_similar_names_collide() {
     assert!(space.apply(&space.topics().store(&topic)));
     assert_eq!(**space.topics().existing("a.b").unwrap(), topic);
     assert_eq!(["a_b", "a-b"].map(|it| space.topics().check_distinct(it).is_ok()), [false, true]);
+}
+
+#[test]
+fn a_quota_is_stored_but_is_no_setting_that_clients_can_change() {
+    let mut space = Space::new();
+    let mut topic = Topic { quota_bytes: Some(1000), ..space.create("t", 1, 1, &[]) };
+    assert!(topic.settings.set("synod.quota.bytes", Some("2000")).is_err());
+    topic.settings.set("synod.quota.bytes", None).unwrap();
+    assert!(space.apply(&space.topics().store(&topic)));
+    assert_eq!(**space.topics().existing("t").unwrap(), topic);
+}
+
+#[test]
+fn a_quota_refuses_messages_once_it_is_reached_and_guards_its_topic() {
+    let unlimited = Space::new().create("t", 1, 1, &[]);
+    assert_eq!(unlimited.check_quota(u64::MAX).and(unlimited.check_deletable(false)), Ok(()));
+    let limited = Topic { quota_bytes: Some(1000), ..unlimited };
+    assert_eq!(limited.check_quota(999).and(limited.check_deletable(true)), Ok(()));
+    assert_eq!(limited.check_quota(1000).unwrap_err().code, ErrorCode::POLICY_VIOLATION);
+    assert!(limited.check_deletable(false).is_err());
 }
 
 #[test]

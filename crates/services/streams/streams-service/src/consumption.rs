@@ -2,8 +2,8 @@
 
 use crate::history::{Subject, Sums};
 
-/// Fewer unread offsets in a partition count as none. The markers of transactions have offsets too, and some clients never
-/// commit beyond them.
+/// Fewer unread offsets in a partition count as none. Many clients never commit beyond a last marker of a transaction, and a
+/// sample cannot examine all those partitions.
 pub(crate) const UNREAD_MIN: u64 = 5;
 
 /// A consumer group in one topic.
@@ -30,15 +30,19 @@ pub(crate) struct Consumption {
 pub(crate) struct Backlog {
     pub(crate) partition: u32,
     pub(crate) committed: u64,
+    /// The offset of the partition's oldest message.
+    pub(crate) start: u64,
     /// All messages behind that offset, also the deleted ones.
     pub(crate) lag: u64,
     /// Those of them that are deleted.
     pub(crate) deleted: u64,
-    /// Those of them that no open transaction holds back. Like the age and the size, it is 0 if it is not known.
+    /// Whether a host has searched them for a message that consumers get. Otherwise `readable`, `age_ms` and `bytes` are 0.
+    pub(crate) is_examined: bool,
+    /// Those from the first such message up to the oldest open transaction.
     pub(crate) readable: u64,
-    /// The time since the arrival of the oldest one that is left.
+    /// The time since the arrival of that message.
     pub(crate) age_ms: u64,
-    /// The size of those that are left.
+    /// The size of the messages from that one on.
     pub(crate) bytes: u64,
     /// The host and the client id of the member that has the partition.
     pub(crate) member: Option<String>,
@@ -51,6 +55,34 @@ impl Backlog {
     pub(crate) fn is_waiting(&self) -> bool {
         self.member.is_some() && self.readable >= UNREAD_MIN
     }
+
+    /// The part of the lag that is the consumer's: it has missed these messages, or could read them.
+    pub(crate) fn own_lag(&self) -> u64 {
+        if self.is_examined { self.deleted + self.readable } else { self.lag }
+    }
+
+    /// What is known of the offsets without a message, given what the earlier samples at this committed offset have found.
+    pub(crate) fn skippable(&self, known: Skippable) -> Skippable {
+        let has_lost_messages = self.deleted >= UNREAD_MIN;
+        if !self.is_examined || has_lost_messages || known.precedes_message {
+            return known;
+        }
+        if self.readable == 0 {
+            return Skippable { count: self.lag, precedes_message: false };
+        }
+        // A transaction that was open may have committed.
+        let count = known.count.min(self.lag.saturating_sub(self.readable));
+        Skippable { count, precedes_message: true }
+    }
+}
+
+/// The offsets right behind a committed one that have no message for consumers. Once retention has deleted them, nothing else
+/// tells them from lost messages.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(crate) struct Skippable {
+    pub(crate) count: u64,
+    /// Whether a sample has found a message behind them. The count is then final.
+    precedes_message: bool,
 }
 
 impl Consumption {

@@ -1,4 +1,4 @@
-//! Consumer groups that lose messages or fall behind, and the transactions that hold them back.
+//! Topics that reach their quota, consumer groups that lose messages or fall behind, and the transactions that hold them back.
 
 #[cfg(test)]
 mod tests;
@@ -6,9 +6,10 @@ mod tests;
 use crate::consumption::{Backlog, Consumption};
 use crate::history::Sums;
 use synod_access::FindingKind;
-use synod_api::synod::streams::v1::Transaction;
+use synod_api::synod::streams::v1::{Topic, Transaction};
 use synod_service::Finding;
 use synod_service::diagnosis::{Ranked, Span, about, advice, mebibytes, naming, roughly, worst};
+use synod_service::quota::{nearly_full_percent, ranked};
 
 const MESSAGES_DELETED_UNREAD: FindingKind = FindingKind::new("messages-deleted-unread");
 const CONSUMER_STALLED: FindingKind = FindingKind::new("consumer-stalled");
@@ -16,6 +17,7 @@ const MESSAGES_EXPIRING_UNREAD: FindingKind = FindingKind::new("messages-expirin
 const CONSUMER_LAG_GROWING: FindingKind = FindingKind::new("consumer-lag-growing");
 const CONSUMERS_ABSENT: FindingKind = FindingKind::new("consumers-absent");
 const TRANSACTION_OPEN: FindingKind = FindingKind::new("transaction-open");
+const TOPIC_NEARLY_FULL: FindingKind = FindingKind::new("topic-nearly-full");
 
 /// Unread messages are in danger once they have used this share of their retention. Of a week, a day and a half are left.
 const RETENTION_SHARE_MAX: f64 = 0.8;
@@ -60,6 +62,22 @@ pub(crate) fn find(
     findings
 }
 
+pub(crate) fn find_nearly_full(topics: &[Topic]) -> Vec<Finding> {
+    worst(topics.iter().filter_map(nearly_full))
+}
+
+fn nearly_full(topic: &Topic) -> Option<Ranked> {
+    let quota_bytes = topic.quota_bytes?;
+    let percent = nearly_full_percent(topic.bytes, quota_bytes)?;
+    let text = "A topic is near its quota, at which it refuses messages.";
+    let evidence = format!("It uses {percent}% of {}.", mebibytes(quota_bytes));
+    let remedy = "Lower its retention.ms or retention.bytes, delete messages, or raise the quota \
+                  with `synod topic quota TOPIC SIZE`.";
+    let finding = about(TOPIC_NEARLY_FULL, format!("topic {}", topic.name), text, evidence)
+        .remedy(remedy, &naming(&["topic", "describe"], &topic.name));
+    Some(ranked(percent, finding))
+}
+
 fn of_group(
     kind: FindingKind,
     consumption: &Consumption,
@@ -89,11 +107,10 @@ fn deleted(consumption: &Consumption, span: Span) -> Option<Ranked> {
         }
         count => {
             let most = consumption.backlogs.iter().max_by_key(|it| it.deleted)?;
-            let Backlog { partition, committed, deleted, .. } = most;
+            let Backlog { partition, committed, start, .. } = most;
             let evidence = format!(
                 "{count} messages are gone. In partition {partition}, the group is at offset \
-                 {committed}, and the oldest message is at {}.",
-                committed + deleted
+                 {committed}, and the oldest message is at {start}."
             );
             (count, evidence)
         }
@@ -172,10 +189,12 @@ fn expiring(consumption: &Consumption, _: Span) -> Option<Ranked> {
 
 fn growing(consumption: &Consumption, span: Span) -> Option<Ranked> {
     let now = consumption.sums();
+    // Aborted and open transactions also make a lag grow, however fast the group is.
+    let own_lag = consumption.backlogs.iter().map(Backlog::own_lag).sum();
     let growth = GROWTH_WINDOWS_SECONDS.iter().find_map(|window| {
         let since_seconds = (span.now_ms / 1000).saturating_sub(*window);
         let first = consumption.past.partition_point(|(seconds, _)| *seconds < since_seconds);
-        Growth::of(&consumption.past[first..], now.lag)
+        Growth::of(&consumption.past[first..], own_lag)
     })?;
     let Growth { seconds, first_lag, arrived, read, progress } = growth;
     let evidence = format!(

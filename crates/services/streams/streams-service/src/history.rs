@@ -1,6 +1,6 @@
 //! The offsets of topics and consumer groups in the last hour, as one member has sampled them. Sans-IO.
 
-use crate::consumption::Consumption;
+use crate::consumption::{Consumption, Skippable};
 use crate::limits::{HISTORY_POINTS_MAX, HISTORY_SECONDS, HISTORY_SERIES_MAX};
 use std::collections::{BTreeMap, VecDeque};
 use synod_api::synod::streams::v1 as pb;
@@ -33,6 +33,8 @@ struct Series {
     points: VecDeque<Point>,
     /// For each partition and committed offset at which a member has messages to read: since when, in seconds since 1970.
     waits: BTreeMap<(u32, u64), u64>,
+    /// By partition and committed offset.
+    skippable: BTreeMap<(u32, u64), Skippable>,
 }
 
 /// The series of each subject.
@@ -45,14 +47,15 @@ impl History {
         let mut old = std::mem::take(&mut self.0);
         let kept = now_seconds.saturating_sub(HISTORY_SECONDS)..now_seconds;
         for (subject, sums) in sample.into_iter().take(HISTORY_SERIES_MAX) {
-            let Series { mut points, waits } = old.remove(&subject).unwrap_or_default();
+            let mut series = old.remove(&subject).unwrap_or_default();
+            let points = &mut series.points;
             // The cluster time may have gone back.
             points.retain(|(seconds, _)| kept.contains(seconds));
             if points.len() == HISTORY_POINTS_MAX {
                 points.pop_front();
             }
             points.push_back((now_seconds, sums));
-            self.0.insert(subject, Series { points, waits });
+            self.0.insert(subject, series);
         }
     }
 
@@ -68,9 +71,34 @@ impl History {
         }
     }
 
+    /// Notes the offsets that groups need not read.
+    pub(crate) fn record_skippable(&mut self, consumptions: &[Consumption]) {
+        for consumption in consumptions.iter().filter(|consumption| !consumption.is_partial) {
+            let Some(series) = self.0.get_mut(&consumption.subject()) else { continue };
+            let old = std::mem::take(&mut series.skippable);
+            for backlog in &consumption.backlogs {
+                let place = (backlog.partition, backlog.committed);
+                let skippable = backlog.skippable(old.get(&place).copied().unwrap_or_default());
+                if skippable != Skippable::default() {
+                    series.skippable.insert(place, skippable);
+                }
+            }
+        }
+    }
+
+    /// Corrects a new sample: the deletion of offsets that had no message for consumers is no loss.
+    pub(crate) fn discount_skippable(&self, consumption: &mut Consumption) {
+        let Some(series) = self.0.get(&consumption.subject()) else { return };
+        for backlog in &mut consumption.backlogs {
+            if let Some(known) = series.skippable.get(&(backlog.partition, backlog.committed)) {
+                backlog.deleted = backlog.deleted.saturating_sub(known.count);
+            }
+        }
+    }
+
     /// Tells a new sample what the earlier ones have found.
     pub(crate) fn add_past(&self, consumption: &mut Consumption) {
-        let Some(Series { points, waits }) = self.0.get(&consumption.subject()) else { return };
+        let Some(Series { points, waits, .. }) = self.0.get(&consumption.subject()) else { return };
         consumption.past = points.iter().filter_map(|(at, sums)| Some((*at, (*sums)?))).collect();
         for backlog in &mut consumption.backlogs {
             backlog.waiting_since_seconds =
@@ -86,7 +114,7 @@ impl History {
 
     /// The longest wait of the last sample, in seconds.
     pub(crate) fn longest_wait_seconds(&self) -> u64 {
-        let longest = |Series { points, waits }: &Series| {
+        let longest = |Series { points, waits, .. }: &Series| {
             Some(points.back()?.0.saturating_sub(*waits.values().min()?))
         };
         self.0.values().filter_map(longest).max().unwrap_or(0)
@@ -164,6 +192,30 @@ mod tests {
             consumption.backlogs[0].waiting_since_seconds
         });
         assert_eq!(beginnings, [Some(10), Some(10), Some(30), None, Some(50)]);
+    }
+
+    /// For samples of the lag and of its readable and deleted offsets: the messages that count as lost.
+    fn losses<const N: usize>(samples: [(u64, u64, u64); N]) -> [u64; N] {
+        let mut history = History::default();
+        samples.map(|(lag, readable, deleted)| {
+            let backlog =
+                Backlog { lag, readable, deleted, is_examined: true, ..Backlog::default() };
+            let mut consumption = Consumption { backlogs: vec![backlog], ..Consumption::default() };
+            history.discount_skippable(&mut consumption);
+            history.record(10, vec![(consumption.subject(), None)]);
+            history.record_skippable(std::slice::from_ref(&consumption));
+            consumption.sums().deleted
+        })
+    }
+
+    #[test]
+    fn the_deletion_of_aborted_messages_is_no_loss_but_that_of_others_is() {
+        let aborted = [(7, 0, 0), (7, 0, 7), (27, 20, 7), (27, 0, 27), (27, 0, 27)];
+        assert_eq!(losses(aborted), [0, 0, 0, 20, 20]);
+        let open_then_committed = [(7, 0, 0), (8, 8, 0), (8, 0, 8)];
+        assert_eq!(losses(open_then_committed), [0, 0, 8]);
+        let deleted_during_a_sample = [(8, 8, 0), (8, 0, 0), (8, 0, 8)];
+        assert_eq!(losses(deleted_during_a_sample), [0, 0, 8]);
     }
 
     #[test]

@@ -63,7 +63,7 @@ pub(crate) const HISTORY_POINTS_MAX: usize =
 /// A series takes about 10 kB.
 pub(crate) const HISTORY_SERIES_MAX: usize = 1000;
 
-/// The backlogs of consumer groups whose age and size one sample reads, the largest first. Each takes one seek.
+/// The backlogs of consumer groups whose age and size one sample reads, the largest first. Most take a few seeks.
 pub(crate) const UNREAD_ASKED_MAX: usize = 2000;
 
 /// The messages of one commit: twice what a poll of Java's consumer returns. Each may lock a partition.

@@ -46,6 +46,7 @@ impl StreamsMonitor {
                 let (mut history, now_seconds) = (self.history(), clock.now_ms() / 1000);
                 history.record(now_seconds, sums);
                 history.record_waits(now_seconds, &consumptions);
+                history.record_skippable(&consumptions);
             }
             clock.sleep(Duration::from_secs(HISTORY_STEP_SECONDS.into())).await;
         }
@@ -55,9 +56,14 @@ impl StreamsMonitor {
     pub(crate) async fn findings(&self, asked: Examination<'_>) -> Result<Vec<Finding>, Failure> {
         let transactions = transactions::unfinished(self.streams(), asked.node.clone()).await?;
         let mut consumptions = self.sample().await?.consumptions;
+        let topics = self.streams().topics()?;
+        let limited: Vec<_> =
+            topics.iter().filter(|topic| topic.quota_bytes.is_some()).cloned().collect();
+        let mut findings = diagnosis::find_nearly_full(&self.summaries(&limited).await);
         let history = self.history();
         consumptions.iter_mut().for_each(|it| history.add_past(it));
-        Ok(diagnosis::find(&consumptions, &transactions, asked.span()))
+        findings.extend(diagnosis::find(&consumptions, &transactions, asked.span()));
+        Ok(findings)
     }
 
     async fn sample(&self) -> Result<Sample, Failure> {
@@ -76,7 +82,8 @@ impl StreamsMonitor {
         for group in &groups {
             for positions in group.positions.chunk_by(|one, other| one.topic == other.topic) {
                 let Some(topic) = all.by_name(&positions[0].topic) else { continue };
-                let consumption = partitions.consumption(group, topic, positions);
+                let mut consumption = partitions.consumption(group, topic, positions);
+                self.history().discount_skippable(&mut consumption);
                 consumptions
                     .push(Consumption { is_idle: idle.contains(&group.name), ..consumption });
             }
@@ -150,7 +157,8 @@ impl Partitions {
         let id = PartitionId { topic: topic.id, index: position.partition };
         let (committed, extent) =
             (position.committed_offset?.unsigned_abs(), self.extents.get(&id)?);
-        let unread = self.unread.get(&(id, committed)).filter(|it| it.arrival_ms > 0);
+        let examined = self.unread.get(&(id, committed));
+        let unread = examined.filter(|it| it.arrival_ms > 0);
         // Only a partition with a backlog can have a member at fault, so the others spare the search.
         let member = unread.and_then(|_| group.members.iter().find(|it| it.id == position.member));
         // What compaction removes is replaced by newer messages, and is no loss.
@@ -158,8 +166,10 @@ impl Partitions {
         Some(Backlog {
             partition: position.partition,
             committed,
+            start,
             lag: position.lag?,
             deleted: start.saturating_sub(committed),
+            is_examined: examined.is_some(),
             readable: unread.map_or(0, |it| it.readable),
             age_ms: unread.map_or(0, |it| self.now_ms.saturating_sub(it.arrival_ms)),
             bytes: unread.map_or(0, |it| it.bytes),

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::io;
 use synod_access::Service;
 use synod_consensus::{GroupId, StoreId};
+use synod_kafka_rules::readable::next_batch;
 use synod_mvcc::{Fatal, Reader};
 use synod_partitions::{PartitionId, TopicId};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
@@ -25,13 +26,13 @@ const UNREAD_BYTES: usize = 3 * 8;
 /// A partition, and an offset in it.
 pub(crate) type Cursor = (PartitionId, u64);
 
-/// The messages that a partition has from an offset on.
+/// What a partition has from the first message on that a consumer at some offset can get. All fields are 0 if there is none.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Unread {
-    /// When the first one arrived, in milliseconds since 1970; 0 if there is none.
+    /// When the first one arrived, in milliseconds since 1970.
     pub(crate) arrival_ms: u64,
     pub(crate) bytes: u64,
-    /// How many of them lie before the oldest open transaction.
+    /// The offsets from that message up to the oldest open transaction.
     pub(crate) readable: u64,
 }
 
@@ -89,17 +90,16 @@ impl Hosts {
 }
 
 fn read(state: &Reader, (id, offset): Cursor) -> Result<Unread, Fatal> {
+    let offset = offset.cast_signed();
+    let Some(place) = next_batch(state, id, offset)? else { return Ok(Unread::default()) };
     let partition = state.partition(id)?;
-    let first = offset.cast_signed().max(partition.start);
-    if first >= partition.end {
-        return Ok(Unread::default());
-    }
-    Ok(state.place_from(id, first)?.map_or_else(Unread::default, |place| Unread {
+    let first = place.first_offset().max(offset).max(partition.start);
+    Ok(Unread {
         arrival_ms: place.arrival_ms.unsigned_abs(),
         // A compacted batch has no position.
         bytes: partition.appended_bytes.saturating_sub(place.position_bytes).min(partition.bytes),
         readable: (partition.stable_end() - first).max(0).unsigned_abs(),
-    }))
+    })
 }
 
 fn encode_question(group: GroupId, cursors: &[Cursor]) -> Vec<u8> {

@@ -94,6 +94,19 @@ fn a_lag_grows_if_the_group_is_much_slower_for_minutes_or_a_little_for_an_hour()
 }
 
 #[test]
+fn a_lag_without_a_message_to_read_is_no_growth() {
+    for mut group in
+        [after(150, |at| 50 * at), Consumption { has_members: false, ..after(150, |_| 0) }]
+    {
+        group.backlogs[0].is_examined = true;
+        group.backlogs[0].readable = group.backlogs[0].lag;
+        assert_ne!(kinds(group.clone()), "");
+        group.backlogs[0].readable = 0;
+        assert_eq!(kinds(group), "");
+    }
+}
+
+#[test]
 fn rare_commits_and_a_group_that_has_caught_up_are_no_growth() {
     for interval in [5, 30, 60, 300] {
         for seconds in (120..1200).step_by(15) {
@@ -132,4 +145,15 @@ fn only_old_and_open_transactions_hold_consumers_back() {
 fn a_name_is_no_flag_in_the_command() {
     let lost = Consumption { group: "--help".into(), ..with(|it| it.deleted = 100) };
     assert_eq!(find(&[lost], &[], SPAN)[0].command, ["consumer-group", "describe", "--", "--help"]);
+}
+
+#[test]
+fn a_topic_is_nearly_full_only_by_its_quota() {
+    let found = [(2000, None), (899, Some(1000)), (900, Some(1000)), (1200, Some(1000))].map(
+        |(bytes, quota_bytes)| {
+            let topic = Topic { name: "NAME".into(), bytes, quota_bytes, ..Topic::default() };
+            checked_lines(&find_nearly_full(&[topic])).concat()
+        },
+    );
+    assert_eq!(found, ["", "", "topic-nearly-full topic NAME", "!topic-nearly-full topic NAME"]);
 }
