@@ -69,6 +69,9 @@ pub enum ClusterVersion {
     /// - The marks of consumer groups whose offsets never expire, and feeds that remove absent keys before a snapshot.
     /// - Several disks for the chunks of a member, and the requests about them over `Service::CHUNKS`.
     /// - Turns on items, batches of transactions over several groups, and index entries with included attributes.
+    /// - The quotas of topics and tables.
+    /// - The settings of `synod config`, and the questions for probes and for the history, which `synod-admin-server` checks.
+    /// - The limits of users (`accounts.rs`).
     V5 = 5,
 }
 

@@ -18,6 +18,9 @@ pub const DESCRIPTORS: &[u8] = include_bytes!("generated/descriptors.bin");
 /// no field for it, and etcd's clients ignore the key.
 pub const CONSENSUS_KEY: &str = "synod-consensus";
 
+/// The metadata key with which `Authenticate` also succeeds without a majority, for calls that say how the cluster is doing.
+pub const DIAGNOSIS_KEY: &str = "synod-diagnosis";
+
 /// The metadata key with which `MemberRemove` removes a member even if it may have the last copy of some data. Its value is `true`.
 pub const FORCE_KEY: &str = "synod-force";
 

@@ -12,7 +12,7 @@ use synod_access::Audited;
 use tonic::codegen::http::{Extensions, Uri};
 
 /// The calls of administrators that change nothing and copy no data. Only their refusals are logged.
-pub(super) const ONLY_SHOWING: [&str; 15] = [
+pub(super) const ONLY_SHOWING: [&str; 18] = [
     "/etcdserverpb.Auth/RoleGet",
     "/etcdserverpb.Auth/RoleList",
     "/etcdserverpb.Auth/UserGet",
@@ -20,13 +20,16 @@ pub(super) const ONLY_SHOWING: [&str; 15] = [
     "/etcdserverpb.Maintenance/Hash",
     "/etcdserverpb.Maintenance/HashKV",
     "/synod.access.v1.Access/ListKeys",
+    "/synod.access.v1.Access/ListLimits",
     "/synod.access.v1.Access/ListRights",
     "/synod.backup.v1.ScheduledBackups/Show",
+    "/synod.cluster.v1.Settings/List",
     "/synod.files.v1.Files/Lost",
     "/synod.files.v1.Files/Status",
     "/synod.monitoring.v1.BackupRecords/List",
     "/synod.monitoring.v1.Monitoring/Describe",
     "/synod.monitoring.v1.Monitoring/Diagnose",
+    "/synod.monitoring.v1.Monitoring/History",
     "/synod.monitoring.v1.Monitoring/SlowRequests",
 ];
 

@@ -1031,6 +1031,9 @@ pub struct Cluster {
     /// The number of copies of its data.
     #[prost(uint32, tag = "18")]
     pub copies: u32,
+    /// Its settings without the secret ones, each as KEY=VALUE.
+    #[prost(string, repeated, tag = "19")]
+    pub settings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// A service with groups of its own. ExportCluster sends the state of its service group, and then those of its data groups.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

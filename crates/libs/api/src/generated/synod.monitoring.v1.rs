@@ -88,7 +88,7 @@ pub struct DiagnoseRequest {
     /// Do not wait: respond with what such a request has begun within the last minute, and begin the next diagnosis of 10 s.
     #[prost(bool, tag = "2")]
     pub latest: bool,
-    /// Also judge the requests of this many seconds before the measurement: at most 3600.
+    /// Also report the findings of this many seconds before the measurement, at most 604800, and judge the requests of their last hour.
     #[prost(uint32, tag = "3")]
     pub past_seconds: u32,
 }
@@ -112,6 +112,9 @@ pub struct DiagnoseResponse {
     /// When it ended, by the asked member's clock, since 1970; 0 if `latest` has no result yet.
     #[prost(uint64, tag = "6")]
     pub time_milliseconds: u64,
+    /// The kinds among `findings` that `Health` has shown at that time, too.
+    #[prost(string, repeated, tag = "7")]
+    pub kinds_of_health: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TopRequest {
@@ -186,6 +189,78 @@ pub struct Account {
     /// The connections that are open now. They are counted by protocol and address, and given with that address's first account.
     #[prost(uint32, tag = "15")]
     pub connections: u32,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct HistoryRequest {
+    /// The period, which ends now: at most 604800; 0 for that.
+    #[prost(uint32, tag = "1")]
+    pub seconds: u32,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct HistoryResponse {
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<
+        super::super::super::etcdserverpb::ResponseHeader,
+    >,
+    /// The oldest first. A period without a sample was one in which no member ran that has answered.
+    #[prost(message, repeated, tag = "2")]
+    pub samples: ::prost::alloc::vec::Vec<Sample>,
+    /// By their beginnings.
+    #[prost(message, repeated, tag = "3")]
+    pub findings: ::prost::alloc::vec::Vec<PastFinding>,
+    /// The time that each sample covers.
+    #[prost(uint32, tag = "4")]
+    pub step_seconds: u32,
+    /// Names of the members whose records are missing.
+    #[prost(string, repeated, tag = "5")]
+    pub silent: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// The figures of the whole cluster in one step.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Sample {
+    /// The end of the step, since 1970.
+    #[prost(uint64, tag = "1")]
+    pub time_seconds: u64,
+    /// Those that had requests.
+    #[prost(message, repeated, tag = "2")]
+    pub protocols: ::prost::alloc::vec::Vec<ProtocolSample>,
+    /// Of the member that had the least.
+    #[prost(uint64, tag = "3")]
+    pub disk_free_bytes: u64,
+    /// Of the member that had the most.
+    #[prost(uint64, tag = "4")]
+    pub memory_bytes: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ProtocolSample {
+    #[prost(string, tag = "1")]
+    pub protocol: ::prost::alloc::string::String,
+    #[prost(uint64, tag = "2")]
+    pub requests: u64,
+    /// Those that failed through no fault of their client.
+    #[prost(uint64, tag = "3")]
+    pub failures: u64,
+    /// Of the worst 10 s.
+    #[prost(uint64, tag = "4")]
+    pub p99_microseconds: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PastFinding {
+    /// As it was when it had lasted long enough to be recorded.
+    #[prost(message, optional, tag = "1")]
+    pub finding: ::core::option::Option<Finding>,
+    /// Tells findings of one kind apart.
+    #[prost(string, tag = "2")]
+    pub subject: ::prost::alloc::string::String,
+    /// Since 1970.
+    #[prost(uint64, tag = "3")]
+    pub began_milliseconds: u64,
+    /// 0 while it lasts.
+    #[prost(uint64, tag = "4")]
+    pub ended_milliseconds: u64,
+    /// Whether only a diagnosis shows it.
+    #[prost(bool, tag = "5")]
+    pub is_of_doctor: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct DescribeRequest {}
@@ -302,6 +377,9 @@ pub struct MemberReport {
     /// The CPU time of its process since its start; 0 if it does not report that.
     #[prost(uint64, tag = "7")]
     pub cpu_milliseconds: u64,
+    /// When its node began to serve, by its clock, since 1970; 0 if it does not report that.
+    #[prost(uint64, tag = "8")]
+    pub started_milliseconds: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct GroupState {
@@ -684,6 +762,31 @@ pub mod monitoring_client {
                 .insert(GrpcMethod::new("synod.monitoring.v1.Monitoring", "Describe"));
             self.inner.unary(req, path, codec).await
         }
+        /// The figures and the lasting findings of up to seven days, which the members keep on their disks.
+        pub async fn history(
+            &mut self,
+            request: impl tonic::IntoRequest<super::HistoryRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::HistoryResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/synod.monitoring.v1.Monitoring/History",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("synod.monitoring.v1.Monitoring", "History"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -738,6 +841,11 @@ pub mod monitoring_server {
             tonic::Response<super::DescribeResponse>,
             tonic::Status,
         >;
+        /// The figures and the lasting findings of up to seven days, which the members keep on their disks.
+        async fn history(
+            &self,
+            request: tonic::Request<super::HistoryRequest>,
+        ) -> std::result::Result<tonic::Response<super::HistoryResponse>, tonic::Status>;
     }
     /// The asked member collects from the others. No call needs a majority, and none waits long for a member that is silent.
     #[derive(Debug)]
@@ -1067,6 +1175,51 @@ pub mod monitoring_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = DescribeSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/synod.monitoring.v1.Monitoring/History" => {
+                    #[allow(non_camel_case_types)]
+                    struct HistorySvc<T: Monitoring>(pub Arc<T>);
+                    impl<
+                        T: Monitoring,
+                    > tonic::server::UnaryService<super::HistoryRequest>
+                    for HistorySvc<T> {
+                        type Response = super::HistoryResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::HistoryRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Monitoring>::history(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = HistorySvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -103,6 +103,9 @@ pub struct EnrollResponse {
     /// For the new member's configuration file, each as KEY=VALUE.
     #[prost(string, repeated, tag = "6")]
     pub settings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The settings that the cluster stores, in the same form. The node follows their changes by itself.
+    #[prost(string, repeated, tag = "7")]
+    pub shared_settings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// Generated client implementations.
 pub mod setup_client {

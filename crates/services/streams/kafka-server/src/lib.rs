@@ -48,16 +48,19 @@ mod marks;
 mod metadata;
 mod produce;
 mod producers;
+mod quotas;
 mod refusals;
 mod retention;
 mod server;
 mod streams;
+mod throttling;
 mod topic_changes;
 mod transactions;
 mod turns;
 mod wakeups;
 
 pub use errors::of_topics as error_of;
+pub use quotas::TopicMeter;
 pub use server::Kafka;
 pub use streams::{Streams, StreamsOptions};
 
