@@ -104,6 +104,13 @@ impl Cluster {
         })
     }
 
+    /// For a command that says what is wrong, and so must work without a majority: see [`Client::for_diagnosis`].
+    #[must_use]
+    pub fn for_diagnosis(self) -> Self {
+        let members = self.members.into_iter().map(|(address, it)| (address, it.for_diagnosis()));
+        Self { client: self.client.for_diagnosis(), members: members.collect(), ..self }
+    }
+
     /// All endpoints.
     pub fn client(&self) -> &Client {
         &self.client

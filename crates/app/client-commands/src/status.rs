@@ -30,8 +30,7 @@ use tonic::{Code, Response};
 pub(crate) const HELP: &str = "\
 Start here. On a terminal, this shows whether the cluster is healthy, what is wrong, its members, and
 the commands for the next question. In a pipe or with --output, it prints one row for each endpoint.
-It does not need the role root, and works with etcd. Without a majority, it works unless it has to
-log in with a password.
+It needs neither the role root nor a majority, and works with etcd.
 
 Each endpoint reports its own state and serves a linearizable read, which needs a majority of the
 members. Its health is `ok` only if that read succeeds, no alarm is raised, every key space is
@@ -130,6 +129,10 @@ async fn ask(channel: UserChannel, timeout: Duration) -> Result<Response<Health>
     let files = files.ok().and_then(Result::ok).map(Response::into_inner).unwrap_or_default();
     let late = "no majority confirmed a read in time: start the members that are down";
     let read = read.unwrap_or_else(|_| Err(tonic::Status::unavailable(late)));
+    if let Some(error) = read.as_ref().err().filter(|error| error.code() == Code::Unauthenticated) {
+        // The majority has returned since the login, so the client logs in again.
+        return Err(error.clone());
+    }
     let consensus = status.metadata().get(CONSENSUS_KEY).and_then(|name| name.to_str().ok());
     let consensus = consensus.map(str::to_owned);
     let mut status = status.into_inner();

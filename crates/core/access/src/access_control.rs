@@ -5,7 +5,8 @@
 
 use crate::access::{Access, denied};
 use crate::confirmations::Confirmations;
-use crate::limits::{KEY_SPACES_KNOWN_MAX, RIGHTS_TIMEOUT};
+use crate::diagnosis_logins::DiagnosisLogins;
+use crate::limits::{DIAGNOSIS_LOGIN_PATIENCE, KEY_SPACES_KNOWN_MAX, RIGHTS_TIMEOUT};
 use crate::lines::Crowded;
 use crate::logins::Logins;
 use crate::tokens::{TokenKind, Tokens};
@@ -52,6 +53,7 @@ pub(crate) struct Shared {
     pub(crate) accounts: SharedAccounts,
     pub(crate) alarms: SharedAlarms,
     logins: Logins,
+    pub(crate) diagnosis_logins: DiagnosisLogins,
     tokens: Tokens,
     options: LoginOptions,
     /// Those of teams' key spaces that transactions have used.
@@ -90,11 +92,13 @@ impl AccessControl {
     /// If the operating system has no random numbers.
     #[must_use]
     pub fn new(backend: SharedBackend, options: LoginOptions, audit: Audit) -> Self {
+        let random = || draw().expect("the operating system has random numbers");
         Self(Arc::new(Shared {
             accounts: backend.accounts(),
             alarms: backend.alarms(),
             backend,
-            logins: Logins::new(&draw().expect("the operating system has random numbers")),
+            logins: Logins::new(&random()),
+            diagnosis_logins: DiagnosisLogins::new(&random()),
             tokens: Tokens::new(options.tokens.clone()),
             options,
             key_spaces: Mutex::default(),
@@ -167,6 +171,35 @@ impl AccessControl {
         from: Option<IpAddr>,
     ) -> Result<String, Failure> {
         self.0.backend.confirm_accounts().await?;
+        self.log_in_confirmed(name, password, from).await
+    }
+
+    /// Like [`AccessControl::log_in`]. Without a majority it goes by the passwords that this member knows, and returns a token
+    /// that serves only [a diagnosis](Access::for_diagnosis).
+    ///
+    /// # Errors
+    /// As [`AccessControl::log_in`].
+    pub async fn log_in_for_diagnosis(
+        &self,
+        name: &str,
+        password: &str,
+        from: Option<IpAddr>,
+    ) -> Result<String, Failure> {
+        let confirmed = timeout(DIAGNOSIS_LOGIN_PATIENCE, self.0.backend.confirm_accounts()).await;
+        if matches!(confirmed, Ok(Ok(()))) || self.0.accounts.open_check().is_some() {
+            return self.log_in_confirmed(name, password, from).await;
+        }
+        let settings = self.verify(name, password, from).await?;
+        let caller = Caller::User(name.into(), Some(settings.version));
+        Ok(self.0.diagnosis_logins.issue(caller, draw()?))
+    }
+
+    async fn log_in_confirmed(
+        &self,
+        name: &str,
+        password: &str,
+        from: Option<IpAddr>,
+    ) -> Result<String, Failure> {
         if self.0.accounts.open_check().is_some() {
             return Err(denied(Denied::NotEnabled));
         }

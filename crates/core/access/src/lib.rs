@@ -35,6 +35,7 @@ mod comparison;
 mod confirmations;
 mod context;
 mod data;
+mod diagnosis_logins;
 mod environment;
 mod events;
 mod failure;

@@ -46,3 +46,6 @@ pub(crate) const AUDIT_EVENTS_MAX: usize = 10_000;
 /// For how many key spaces a node remembers the logins of transactions. Far more than a cluster has at a time, so this only
 /// drops those that were deleted.
 pub(crate) const KEY_SPACES_KNOWN_MAX: usize = 4096;
+
+/// How long a login for a diagnosis waits for a majority. An election ends sooner, and commands wait five seconds.
+pub(crate) const DIAGNOSIS_LOGIN_PATIENCE: Duration = Duration::from_secs(2);

@@ -87,6 +87,18 @@ impl ServiceBase {
         Ok((call, message))
     }
 
+    /// Like [`ServiceBase::admit`], for a call that only says how the cluster is doing: see [`Access::for_diagnosis`].
+    ///
+    /// # Errors
+    /// As [`ServiceBase::admit`].
+    pub fn admit_diagnosis<T>(&self, request: Request<T>) -> Result<(Call, T), Status> {
+        let metadata = request.metadata();
+        let token = metadata.get("token").or_else(|| metadata.get("authorization"));
+        let token = token.and_then(|it| it.to_str().ok()).unwrap_or_default().to_owned();
+        let (call, message) = self.admit(request)?;
+        Ok((self.call(call.access.for_diagnosis(&token)), message))
+    }
+
     /// Like [`ServiceBase::admit`], for a stream. Clients do not open a stream again that ended with
     /// "no leader", so a member that has just started waits for its first leader.
     pub async fn admit_stream<T>(&self, request: Request<T>) -> Result<(Call, T), Status> {

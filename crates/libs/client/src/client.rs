@@ -135,6 +135,14 @@ impl Client {
         Self { login: Some(Arc::new(login)), ..self }
     }
 
+    /// Lets the login succeed on a member that has no majority. It then serves only the calls that say how the cluster is doing, such
+    /// as the status of that member.
+    #[must_use]
+    pub fn for_diagnosis(self) -> Self {
+        let login = self.login.as_ref().map(|login| Arc::new(login.for_diagnosis()));
+        Self { login, ..self }
+    }
+
     /// Lets a policy choose the member of each request, instead of asking them in turn: [`Policy::TwoChoices`] avoids those that are
     /// slow or have much to do. With [`Policy::Key`], they all go to the same member while it works. Clones of this client follow the
     /// policy, too.

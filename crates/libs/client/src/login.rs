@@ -4,6 +4,7 @@ use crate::error::{Error, Fate};
 use std::fmt;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
+use synod_api::DIAGNOSIS_KEY;
 use synod_api::etcdserverpb::AuthenticateRequest;
 use synod_api::etcdserverpb::auth_client::AuthClient;
 use tonic::metadata::{Ascii, MetadataValue};
@@ -26,6 +27,8 @@ pub(crate) struct Login {
     password: String,
     /// Tried if `password` is refused.
     fallback: Option<String>,
+    /// Whether a token that only serves a diagnosis is better than none.
+    is_for_diagnosis: bool,
     token: Mutex<Option<Token>>,
 }
 
@@ -37,7 +40,12 @@ impl fmt::Debug for Login {
 
 impl Login {
     pub(crate) fn new(name: String, password: String, fallback: Option<String>) -> Self {
-        Self { name, password, fallback, token: Mutex::default() }
+        Self { name, password, fallback, is_for_diagnosis: false, token: Mutex::default() }
+    }
+
+    pub(crate) fn for_diagnosis(&self) -> Self {
+        let same = Self::new(self.name.clone(), self.password.clone(), self.fallback.clone());
+        Self { is_for_diagnosis: true, ..same }
     }
 
     /// Returns the token, or logs in. `None` if the cluster needs no login, as with etcd's clients.
@@ -54,6 +62,9 @@ impl Login {
             let (name, password) = (self.name.clone(), password.clone());
             let mut request = Request::new(AuthenticateRequest { name, password });
             request.set_timeout(timeout);
+            if self.is_for_diagnosis {
+                request.metadata_mut().insert(DIAGNOSIS_KEY, MetadataValue::from_static("1"));
+            }
             let mut client = AuthClient::new(channel.clone());
             async move { client.authenticate(request).await }
         };

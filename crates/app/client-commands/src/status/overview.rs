@@ -27,10 +27,7 @@ Next:
 
 const NEXT_WITHOUT_RESPONSE: &str = "\
 Check that the nodes run, and that --endpoints, --cacert and --user are right. `synod dev` starts a
-cluster on this machine.
-
-If half of the members are down, the others cannot check a password. Use a client certificate then,
-or ask each member for /health and /metrics, which need no login.
+cluster on this machine. Each member also has /health and /metrics, which need no login.
 ";
 
 /// The address of an endpoint, with its response.

@@ -132,6 +132,29 @@ impl Access {
         token.map_err(|it| self.audited(it))
     }
 
+    /// The same for a client that wants to know what is wrong.
+    ///
+    /// # Errors
+    /// See [`AccessControl::log_in_for_diagnosis`](crate::AccessControl::log_in_for_diagnosis).
+    pub async fn log_in_for_diagnosis(
+        &self,
+        name: &str,
+        password: &str,
+    ) -> Result<String, Failure> {
+        let token = self.access_control.log_in_for_diagnosis(name, password, self.address()).await;
+        token.map_err(|it| self.audited(it))
+    }
+
+    /// The same request, whose `token` also counts if this member has issued it without a majority. Only for calls that change
+    /// nothing, and show no data of clients.
+    #[must_use]
+    pub fn for_diagnosis(self, token: &str) -> Self {
+        match self.access_control.0.diagnosis_logins.find(token) {
+            Some(caller) => Self { caller, ..self },
+            None => self,
+        }
+    }
+
     /// Records that the request needs this for as long as it runs: see [`Access::withdrawn`]. The calls that require
     /// a login, the role `root` or the right to a topic do it by themselves.
     pub fn depend_on(&self, need: Need) {

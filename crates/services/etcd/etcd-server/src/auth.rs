@@ -119,8 +119,13 @@ impl pb::auth_server::Auth for Auth {
         &self,
         request: Request<pb::AuthenticateRequest>,
     ) -> Result<Response<pb::AuthenticateResponse>, Status> {
+        let is_for_diagnosis = request.metadata().contains_key(synod_api::DIAGNOSIS_KEY);
         let (call, pb::AuthenticateRequest { name, password }) = self.0.admit(request)?;
-        let token = call.access.log_in(&name, &password).await.map_err(failure)?;
+        let token = match is_for_diagnosis {
+            true => call.access.log_in_for_diagnosis(&name, &password).await,
+            false => call.access.log_in(&name, &password).await,
+        };
+        let token = token.map_err(failure)?;
         Ok(Response::new(pb::AuthenticateResponse { header: Some(header::now(&call)?), token }))
     }
 

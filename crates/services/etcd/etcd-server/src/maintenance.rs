@@ -27,7 +27,7 @@ impl pb::maintenance_server::Maintenance for Maintenance {
         &self,
         request: Request<pb::StatusRequest>,
     ) -> Result<Response<pb::StatusResponse>, Status> {
-        let (call, pb::StatusRequest {}) = self.0.admit(request)?;
+        let (call, pb::StatusRequest {}) = self.0.admit_diagnosis(request)?;
         call.require_login().await?;
         let status = call.status();
         let consensus = MetadataValue::from_static(status.protocol);
