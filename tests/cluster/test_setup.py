@@ -155,7 +155,7 @@ def test_year_without_power(synod: str, directory: pathlib.Path) -> None:
 
 
 def test_keys_stay_inside(synod: str, directory: pathlib.Path) -> None:
-    """No backup, bundle, log or response has a CA's key. The CA cannot vouch for a public site."""
+    """No backup, bundle, log or response has a CA's key. The CA cannot vouch for the name of a public site."""
     need("etcdctl", "curl")
     first, = machines(synod, directory, 1)
     form(first)
@@ -178,7 +178,7 @@ def test_keys_stay_inside(synod: str, directory: pathlib.Path) -> None:
     assert any(b"planted" in it for path, it in files.items() if "restored-stopped" in path.parts)
     assert not (first.data / "pki" / "root-password").exists()
     (first.directory / "ca.key").write_text(mirror(first)["clients"]["key"])
-    for host, code in (("DNS:db.internal", 0), ("DNS:example.org", 2), ("IP:192.0.2.1", 2), ("IP:2001:db8::1", 2)):
+    for host, code in (("DNS:db.internal", 0), ("DNS:example.org", 2), ("DNS:internal.example.org", 2)):
         first.ends(code, f"openssl req {NEW_KEY} -subj /CN=site -keyout site.key | openssl x509 -req -CA out/ca "
                          f"-CAkey ca.key -extfile <(echo subjectAltName={host}) | openssl verify -CAfile out/ca",
                    "permitted subtree violation" if code else "")

@@ -8,7 +8,7 @@
 //! - No request returns a CA's key. A new member gets the keys by replication.
 //! - Renewal needs no other member, so a cluster starts even if all its certificates have expired.
 //! - A CA signs for peers only after every member trusts it, and is dropped only after no member presents its certificates.
-//! - The CA for clients constrains both host names and IP addresses.
+//! - The CA for clients constrains host names. Members also sign only for the IP addresses of its networks.
 //!
 //! # Tests
 //! `tests/builtin_ca.rs` covers the rules and the files. `tests/cluster/test_setup.py` of the system tests runs real nodes.

@@ -3,7 +3,7 @@
 use crate::Error;
 use crate::limits::NAMES_MAX;
 use ipnet::IpNet;
-use rcgen::{CidrSubnet, GeneralSubtree};
+use rcgen::GeneralSubtree;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::net::IpAddr;
@@ -110,20 +110,20 @@ impl NameConstraints {
         &self.0
     }
 
-    /// Whether clients accept a certificate for this host name or address.
+    /// Whether members sign a certificate for this host name or address.
     #[must_use]
     pub fn permits(&self, host: &str) -> bool {
         self.0.is_empty() || self.0.iter().any(|subtree| subtree.contains(host))
     }
 
+    /// Only the domains: gRPC's TLS library refuses every certificate with an address whose CA constrains addresses. The networks
+    /// only limit what members sign.
     pub(crate) fn extension(&self) -> rcgen::NameConstraints {
         let convert = |subtree: &Subtree| match subtree {
-            Subtree::Domain(domain) => GeneralSubtree::DnsName(domain.clone()),
-            Subtree::Network(it) => {
-                GeneralSubtree::IpAddress(CidrSubnet::from_addr_prefix(it.addr(), it.prefix_len()))
-            }
+            Subtree::Domain(domain) => Some(GeneralSubtree::DnsName(domain.clone())),
+            Subtree::Network(_) => None,
         };
-        let permitted_subtrees = self.0.iter().map(convert).collect();
+        let permitted_subtrees = self.0.iter().filter_map(convert).collect();
         rcgen::NameConstraints { permitted_subtrees, excluded_subtrees: Vec::new() }
     }
 }
