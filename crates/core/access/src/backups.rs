@@ -3,7 +3,7 @@
 use crate::{Failure, KeySpaceSettings};
 use bytes::Bytes;
 use synod_auth::Accounts;
-use synod_catalog::{Copies, Service};
+use synod_catalog::{Copies, Service, Settings};
 use synod_consensus::{GroupId, LogIndex, Protocol};
 use synod_mvcc::{CHUNK_BYTES_MAX, DeltaRequest, Fatal, Reader, RevisionPolicy};
 use tokio::sync::mpsc;
@@ -23,6 +23,8 @@ pub struct BackupSource {
     pub defaults_version: Option<u32>,
     /// How many copies its data should have.
     pub copies: Copies,
+    /// Its settings, without the secret ones.
+    pub settings: Settings,
     /// The key space of this port; `None` on the cluster's own port.
     pub port_of: Option<KeySpaceSettings>,
     /// The key spaces of teams; none on the port of one.

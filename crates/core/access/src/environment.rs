@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicU64;
 use synod_clock::ClusterClock;
 use synod_memory::Memory;
 
-/// How a cluster began. It never changes.
+/// How a cluster began.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum ClusterKind {
     /// It began before cluster version 4, or with a backup that does not name its defaults. Its clients may rely on what older releases kept and accepted.
@@ -29,6 +29,13 @@ impl ClusterKind {
             Self::New | Self::Test => Some(first_version),
             Self::Continued(version) => Some(version),
         }
+    }
+
+    /// The kind that a cluster acts as after it has adopted the defaults of a version. It never goes back to older ones.
+    #[must_use]
+    pub fn adopting(self, adopted: Option<u32>, first_version: u32) -> Self {
+        let is_newer = adopted > self.defaults_version(first_version) && self != Self::Test;
+        adopted.filter(|_| is_newer).map_or(self, Self::Continued)
     }
 }
 

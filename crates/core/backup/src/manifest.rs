@@ -110,12 +110,14 @@ pub struct Cluster {
 }
 
 /// The settings of a cluster that no part has.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ClusterSettings {
     /// The cluster version whose defaults it has; 0 for those of the oldest releases.
     pub defaults_version: u32,
     /// The number of copies of its data.
     pub copies: u32,
+    /// Those of `synod config` that are no secrets, each as `NAME=VALUE`.
+    pub shared: Vec<String>,
 }
 
 impl ClusterSettings {

@@ -108,8 +108,9 @@ impl Manifest {
         let mut text = format!("{TITLE}{format}{HINT}\n# time: {}\n# cluster: {id:x}\n", self.time);
         text.extend(predecessor.map(|cluster| format!("# continues: {cluster:x}\n")));
         text.extend(consensus.as_deref().map(|it| format!("# consensus: {}\n", one_line(it))));
-        if let Some(ClusterSettings { defaults_version, copies }) = settings {
+        if let Some(ClusterSettings { defaults_version, copies, shared }) = settings {
             text += &format!("# defaults: {defaults_version}\n# copies: {copies}\n");
+            text.extend(shared.iter().map(|it| format!("# setting: {}\n", one_line(it))));
         }
         for part in &self.parts {
             text += "# part: keys\n";
@@ -278,7 +279,9 @@ impl<'a, I: Iterator<Item = &'a str>> Lines<I> {
         let consensus = self.field("consensus").map(str::to_owned);
         let settings = match self.number("defaults") {
             Some(defaults_version) => {
-                Some(ClusterSettings { defaults_version, copies: self.number("copies")? })
+                let copies = self.number("copies")?;
+                let shared = std::iter::from_fn(|| self.field("setting").map(str::to_owned));
+                Some(ClusterSettings { defaults_version, copies, shared: shared.collect() })
             }
             None => None,
         };
@@ -405,7 +408,8 @@ mod tests {
     fn settings_and_the_mark_of_one_moment_need_format_9() {
         let mut new = Manifest { is_one_moment: true, ..manifest() };
         assert_eq!(new.encode(Labels::Uniform), manifest().encode(Labels::Uniform));
-        new.cluster.settings = Some(ClusterSettings { defaults_version: 4, copies: 5 });
+        let shared = vec!["cors=a=b".to_owned(), "max-txn-ops=9".to_owned()];
+        new.cluster.settings = Some(ClusterSettings { defaults_version: 4, copies: 5, shared });
         let text = new.encode(Labels::Uniform);
         assert!(text.starts_with("# Synod backup, format 9."));
         assert!(

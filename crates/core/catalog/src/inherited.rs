@@ -9,7 +9,7 @@ use synod_mvcc::{
 /// A setting that waits. Its record is empty, and counts if it exists.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Inherited {
-    /// The services that sagas call. The original cluster may still run, so they wait until an operator says that this one is live.
+    /// The services that sagas call, and the receivers of alerts. The original cluster may still run, so they wait until an operator says that this one is live.
     OutsideAddresses,
     /// Five copies. They wait for five voters.
     FiveCopies,

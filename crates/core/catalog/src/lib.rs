@@ -43,6 +43,7 @@ mod resize;
 mod safety;
 mod service;
 mod service_groups;
+mod settings;
 mod sizes;
 mod slots;
 mod steps;
@@ -74,6 +75,7 @@ pub use service::{
     Creation, DataGroups, Fit, GroupLabel, GroupNames, Loss, Pinning, Reserve, Service, Storage,
 };
 pub use service_groups::{LabelledGroup, ServiceGroups, unknown_service};
+pub use settings::{SECRET_SETTINGS_PREFIX, Settings};
 pub use sizes::{group_size, group_sizes, note_size};
 pub use slots::{SLOTS, SLOTS_MOVING_MAX, Slot, SlotTable};
 pub use steps::{

@@ -154,6 +154,8 @@ fn run(
     let host =
         host.start(log, core_thread, PeerSender::over(transport.clone()), Box::new(locator))?;
     transport.local().start_delivery(host.handle().clone());
+    let first_version = bootstrap.cluster_version.number();
+    let kind = bootstrap.kind.adopting(config.adopted_defaults, first_version);
     let shared = HandleShared {
         host: host.handle().clone(),
         transactions: host.transactions().clone(),
@@ -161,10 +163,10 @@ fn run(
         data_directory: config.data_directory.clone(),
         declared_services: config.services.clone(),
         environment: Environment {
-            kind: bootstrap.kind,
-            first_version: bootstrap.cluster_version.number(),
+            kind,
+            first_version,
             clock: ClusterClock::unconfirmed(),
-            memory: match bootstrap.kind {
+            memory: match kind {
                 ClusterKind::Upgraded => Memory::of_upgraded_cluster(config.memory),
                 ClusterKind::New | ClusterKind::Test | ClusterKind::Continued(_) => {
                     Memory::new(config.memory)

@@ -24,6 +24,7 @@ impl State {
             consensus: Protocol::default(),
             cluster_version: CLUSTER_VERSION,
             defaults_version: Some(CLUSTER_VERSION),
+            settings: synod_catalog::Settings::default(),
             copies: Copies::default(),
             port_of: None,
             key_spaces: Vec::new(),

@@ -45,6 +45,7 @@ use synod_files_server::MasterKeys;
 use synod_mvcc::RevisionPolicy;
 use synod_node::{FirstMember, RestoreError, RestoredCluster, RestoredKeySpace, RestoredState};
 use synod_server::read_master_keys;
+use synod_server::settings::SettingsFile;
 use synod_setup_commands::MachineFlags;
 use synod_transfer_commands::brokers::BrokerFlags;
 
@@ -279,6 +280,14 @@ impl Restore {
             self.fill_directory((&backup, secrets), &mut member, reserve_bytes, services).await?;
         self.describe(&backup, services);
         let manifest = backup.manifest();
+        SettingsFile::copy_in(&member.data_directory)
+            .write(&directory::settings_of(manifest))
+            .map_err(Problem::Incomplete)?;
+        if directory::has_outside_addresses(manifest, secrets) {
+            eprintln!(
+                "it calls no service and sends no alert until you run `synod backup confirm-live`"
+            );
+        }
         if manifest.origin().is_cluster() && !manifest.is_one_moment {
             eprintln!(
                 "the backup is not one moment: it may have a write without an earlier one of another service"

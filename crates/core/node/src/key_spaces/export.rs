@@ -50,6 +50,7 @@ pub(crate) fn backup_source(
         cluster_version: version.number(),
         defaults_version: record.kind.defaults_version(record.cluster_version.number()),
         copies: Inherited::wanted_copies(meta)?,
+        settings: synod_catalog::Settings::read(meta)?,
         port_of: None,
         key_spaces: key_spaces.collect(),
         is_restore_pending: is_restore_pending(meta)?,

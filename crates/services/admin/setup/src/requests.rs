@@ -4,6 +4,7 @@ use crate::records::Records;
 use crate::token::SECRET_BYTES;
 use crate::{ClusterRecord, Error, Invitation, JoinToken, NameConstraints, Port, Tokens, hex};
 use synod_access::{Access, Member, MemberChange, draw};
+use synod_catalog::Settings;
 use synod_consensus::Protocol;
 use synod_tls::host_of;
 
@@ -56,6 +57,8 @@ pub struct Enrolled {
     pub peer_authorities: String,
     /// For its configuration file, as `KEY=VALUE`.
     pub settings: Vec<String>,
+    /// The settings that the cluster stores, in the same form.
+    pub shared_settings: Vec<String>,
 }
 
 impl Setup {
@@ -152,6 +155,9 @@ impl Setup {
             client_authorities: record.trusted(Port::Clients).concat(),
             peer_authorities: record.trusted(Port::Peers).concat(),
             settings: record.settings.iter().cloned().chain(own).collect(),
+            shared_settings: Settings::read(&self.meta.reader_now()?)
+                .map_err(|error| Error::Refused(error.to_string()))?
+                .lines(),
         })
     }
 

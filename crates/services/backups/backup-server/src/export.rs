@@ -128,6 +128,7 @@ fn cluster(source: BackupSource) -> pb::Cluster {
         is_one_moment: false,
         defaults_version: source.defaults_version.unwrap_or(0),
         copies: source.copies.count() as u32,
+        settings: source.settings.lines(),
         has_sagas: false,
         has_streams: source.services.iter().any(|(service, _)| service.name == STREAMS),
         data_groups: Vec::new(),

@@ -138,6 +138,7 @@ pub fn cluster_of(source: &BackupSource) -> Cluster {
     let settings = ClusterSettings {
         defaults_version: source.defaults_version.unwrap_or(0),
         copies: source.copies.count() as u32,
+        shared: source.settings.lines(),
     };
     Cluster {
         id: source.cluster,

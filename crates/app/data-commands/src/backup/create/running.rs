@@ -86,6 +86,7 @@ pub(super) fn written(mut writer: BackupWriter, source: pb::Cluster) -> Written 
     let settings = synod_backup::ClusterSettings {
         defaults_version: source.defaults_version,
         copies: source.copies,
+        shared: source.settings,
     };
     let settings = settings.at_version(source.version);
     let predecessor = Some(source.predecessor).filter(|id| *id != 0);

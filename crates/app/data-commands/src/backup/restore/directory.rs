@@ -8,7 +8,7 @@ use crate::backup::location::Location;
 use bytes::Bytes;
 use std::path::Path;
 use synod_backup::{Backup, BackupError, Manifest};
-use synod_catalog::{Copies, Inherited, Service};
+use synod_catalog::{Copies, Inherited, Service, Settings};
 use synod_cli::problem::Problem;
 use synod_node::bootstrap::RestoredFrom;
 use synod_node::{ClusterId, FirstMember, RestoreError};
@@ -142,10 +142,15 @@ impl Restore {
             };
             member.consensus = protocol.parse().map_err(unknown)?;
         }
-        let defaults_version = manifest.cluster.settings.map(|settings| settings.defaults_version);
+        let defaults_version = manifest.cluster.settings.as_ref().map(|it| it.defaults_version);
         member.defaults_version = defaults_version.filter(|version| *version > 0);
         if has_five_copies(manifest) {
             member.records.push((Inherited::FiveCopies.key(), Bytes::new()));
+        }
+        member.records.extend(settings_of(manifest).records());
+        let waiting = (Inherited::OutsideAddresses.key(), Bytes::new());
+        if has_outside_addresses(manifest, secrets) && !member.records.contains(&waiting) {
+            member.records.push(waiting);
         }
         member.awaits_files = self.restores_files(backup)?;
         member.lacks_files = self.keys_first && manifest.mentions_files();
@@ -153,8 +158,17 @@ impl Restore {
     }
 }
 
+pub(super) fn settings_of(manifest: &Manifest) -> Settings {
+    Settings::of_lines(manifest.cluster.settings.iter().flat_map(|it| &it.shared))
+}
+
+/// Whether the settings would let the new cluster call services or send alerts, beside an original that may still run.
+pub(super) fn has_outside_addresses(manifest: &Manifest, secrets: &Secrets) -> bool {
+    settings_of(manifest).get("saga-urls").is_some() || secrets.settings().next().is_some()
+}
+
 pub(super) fn has_five_copies(manifest: &Manifest) -> bool {
-    let copies = manifest.cluster.settings.map(|settings| u64::from(settings.copies));
+    let copies = manifest.cluster.settings.as_ref().map(|it| u64::from(it.copies));
     copies.and_then(Copies::of_count) == Some(Copies::Five)
 }
 

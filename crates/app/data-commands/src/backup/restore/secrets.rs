@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use synod_auth::MasterSecret;
 use synod_backup::{Backup, Record};
 use synod_backup_server::{ACCESS_KEYS_SECRET, FILES_KEYS_SECRET, RECOVERY_KEY};
+use synod_catalog::SECRET_SETTINGS_PREFIX;
 use synod_cli::problem::Problem;
 use tempfile::NamedTempFile;
 
@@ -33,7 +34,13 @@ impl Secrets {
 
     /// The records of group 0 that the new cluster begins with.
     pub(super) fn records(&self) -> Vec<Record> {
-        Vec::from_iter(self.get(RECOVERY_KEY).map(|key| (RECOVERY_KEY.into(), key.clone())))
+        let recovery_key = self.get(RECOVERY_KEY).map(|key| (RECOVERY_KEY.into(), key.clone()));
+        recovery_key.into_iter().chain(self.settings().cloned()).collect()
+    }
+
+    /// The records of the secret settings, which are the addresses for alerts.
+    pub(super) fn settings(&self) -> impl Iterator<Item = &Record> {
+        self.0.iter().filter(|(key, _)| key.starts_with(SECRET_SETTINGS_PREFIX.as_bytes()))
     }
 }
 

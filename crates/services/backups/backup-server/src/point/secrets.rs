@@ -7,6 +7,7 @@ use synod_access::Access;
 use synod_auth::Accounts;
 use synod_backup::repository::PointWriter;
 use synod_backup::{BackupError, Manifest, Record};
+use synod_catalog::SECRET_SETTINGS_PREFIX;
 use synod_files_server::MasterKeys;
 
 /// The name of the master secret of access keys among the secrets of a point.
@@ -16,7 +17,7 @@ pub const ACCESS_KEYS_SECRET: &str = "secret/access-keys";
 pub const FILES_KEYS_SECRET: &str = "secret/files-keys";
 
 /// The other secrets are the records of group 0 with these prefixes.
-const SAVED_PREFIXES: [&str; 2] = ["setup/", RECOVERY_KEY];
+const SAVED_PREFIXES: [&str; 3] = ["setup/", RECOVERY_KEY, SECRET_SETTINGS_PREFIX];
 
 /// The secrets without the master keys of files. Which of those a point needs is known only once it has the files.
 pub(super) struct Secrets(Vec<Record>);
