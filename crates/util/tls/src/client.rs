@@ -169,6 +169,20 @@ impl fmt::Debug for ClientTls {
     }
 }
 
+/// Returns the file with the CAs that this machine trusts: that of `SSL_CERT_FILE`, or else the system's.
+#[must_use]
+pub fn system_authorities() -> Option<PathBuf> {
+    /// Where Debian and Alpine, Fedora, SUSE and macOS keep them.
+    const FILES: [&str; 4] = [
+        "/etc/ssl/certs/ca-certificates.crt",
+        "/etc/pki/tls/certs/ca-bundle.crt",
+        "/etc/ssl/ca-bundle.pem",
+        "/etc/ssl/cert.pem",
+    ];
+    let named = std::env::var_os("SSL_CERT_FILE").map(PathBuf::from);
+    named.into_iter().chain(FILES.map(PathBuf::from)).find(|file| file.is_file())
+}
+
 /// Returns the host of `host:port` or of a URL, without the brackets of an IPv6 address.
 #[must_use]
 pub fn host_of(address: &str) -> &str {

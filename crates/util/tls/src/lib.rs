@@ -43,7 +43,7 @@ mod verify;
 
 pub use accept_all::accept_all;
 pub use certificate::Certificate;
-pub use client::{ClientFiles, ClientTls, Trust, host_of};
+pub use client::{ClientFiles, ClientTls, Trust, host_of, system_authorities};
 pub use dial::{dial, dial_any};
 pub use error::{FileRole, Problem, TlsError};
 pub use files::Identity;

@@ -8,6 +8,7 @@ use crate::key_spaces::KeySpaces;
 use crate::locks::Locks;
 use crate::monitoring::{Monitor, Monitoring};
 use crate::replicas::Replicas;
+use crate::settings::SettingCalls;
 use crate::setup::Setup;
 use crate::tree::Tree;
 use synod_api::synod::access::v1::access_server::AccessServer;
@@ -15,6 +16,7 @@ use synod_api::synod::broadcast::v1::broadcasts_server::BroadcastsServer;
 use synod_api::synod::clock::v1::clock_server::ClockServer;
 use synod_api::synod::cluster::v1::cluster_server::ClusterServer;
 use synod_api::synod::cluster::v1::replicas_server::ReplicasServer;
+use synod_api::synod::cluster::v1::settings_server::SettingsServer;
 use synod_api::synod::keyspace::v1::key_spaces_server::KeySpacesServer;
 use synod_api::synod::lock::v1::locks_server::LocksServer;
 use synod_api::synod::monitoring::v1::monitoring_server::MonitoringServer;
@@ -35,11 +37,19 @@ pub fn add_calls(
 ) -> Routes {
     let ports: ProtocolPorts = extensions.get().cloned().unwrap_or_default();
     let monitor: Option<Monitor> = extensions.get().cloned();
+    let restarts = extensions.get().cloned().zip(monitor.clone());
+    let settings = SettingCalls {
+        base: base.clone(),
+        rules: extensions.get().cloned(),
+        monitor: monitor.clone(),
+        setup: extensions.get().cloned(),
+    };
     routes
         .add_service(limited!(base, AccessServer, Access(base.clone())))
         .add_service(limited!(base, BroadcastsServer, Broadcasts(base.clone())))
         .add_service(limited!(base, ClockServer, Clock(base.clone())))
-        .add_service(limited!(base, ClusterServer, Cluster(base.clone(), ports)))
+        .add_service(limited!(base, ClusterServer, Cluster(base.clone(), ports, restarts)))
+        .add_service(limited!(base, SettingsServer, settings))
         .add_service(limited!(base, ReplicasServer, Replicas(base.clone())))
         .add_service(limited!(base, KeySpacesServer, KeySpaces(base.clone())))
         .add_service(limited!(base, LocksServer, Locks(locks.clone())))

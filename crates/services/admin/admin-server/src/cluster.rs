@@ -1,21 +1,38 @@
 //! Synod's own Cluster service: shows the version of the cluster, and raises it; plans where key spaces should be.
 
-use crate::errors::not_upgradable;
+use crate::errors::{not_restarted, not_upgradable};
+use crate::monitoring::Monitor;
+use futures::future::BoxFuture;
+use std::sync::Arc;
 use synod_access::{
     ClusterEvent, ClusterVersions, Copies, KeySpaceMove, MemberShare, MemberVersion, NodeView,
     PlacementPlan,
 };
 use synod_api::synod::cluster::v1 as pb;
-use synod_service::errors::failure;
+use synod_service::errors::{failure, not_here};
 use synod_service::{Call, ServiceBase, header};
 use tonic::{Request, Response, Status};
 
 /// The ports of this member's other protocols. The service finds them among the extensions of its frontend.
 #[derive(Clone, Debug, Default)]
-pub struct ProtocolPorts(pub Vec<pb::Port>);
+pub struct ProtocolPorts {
+    /// As clients on other machines need them.
+    pub ports: Vec<pb::Port>,
+    /// The host name that leads to any member, if the cluster has one.
+    pub service_name: Option<String>,
+}
 
-/// The service.
-pub(crate) struct Cluster(pub(crate) ServiceBase, pub(crate) ProtocolPorts);
+/// Checks the installed binary, and lets the node stop and become that. Returns its release, or why the node goes on as it is. The
+/// service finds it among the extensions of its frontend.
+#[derive(Clone)]
+pub struct Restarter(pub Arc<dyn Fn() -> BoxFuture<'static, Result<String, String>> + Send + Sync>);
+
+/// The service. The port of a team lacks the last part.
+pub(crate) struct Cluster(
+    pub(crate) ServiceBase,
+    pub(crate) ProtocolPorts,
+    pub(crate) Option<(Restarter, Monitor)>,
+);
 
 #[tonic::async_trait]
 impl pb::cluster_server::Cluster for Cluster {
@@ -93,7 +110,7 @@ impl pb::cluster_server::Cluster for Cluster {
         &self,
         request: Request<pb::EventsRequest>,
     ) -> Result<Response<pb::EventsResponse>, Status> {
-        let (call, pb::EventsRequest {}) = self.0.admit(request)?;
+        let (call, pb::EventsRequest {}) = self.0.admit_diagnosis(request)?;
         let events = call.access.events().await.map_err(failure)?;
         let event = |it: ClusterEvent| pb::Event {
             time_milliseconds: u64::try_from(it.time.as_millis()).unwrap_or(u64::MAX),
@@ -111,7 +128,7 @@ impl pb::cluster_server::Cluster for Cluster {
         &self,
         request: Request<pb::NodesRequest>,
     ) -> Result<Response<pb::NodesResponse>, Status> {
-        let (call, pb::NodesRequest {}) = self.0.admit(request)?;
+        let (call, pb::NodesRequest {}) = self.0.admit_diagnosis(request)?;
         let nodes = call.access.nodes().await.map_err(failure)?;
         let node = |it: NodeView| pb::Node {
             id: it.id,
@@ -136,8 +153,26 @@ impl pb::cluster_server::Cluster for Cluster {
     ) -> Result<Response<pb::PortsResponse>, Status> {
         let (call, pb::PortsRequest {}) = self.0.admit(request)?;
         call.access.require_login().await.map_err(failure)?;
-        let (header, ProtocolPorts(ports)) = (header::without_revision(&call), self.1.clone());
-        Ok(Response::new(pb::PortsResponse { header: Some(header), ports }))
+        Ok(Response::new(pb::PortsResponse {
+            header: Some(header::without_revision(&call)),
+            ports: self.1.ports.clone(),
+            service_name: self.1.service_name.clone().unwrap_or_default(),
+        }))
+    }
+
+    async fn restart(
+        &self,
+        request: Request<pb::RestartRequest>,
+    ) -> Result<Response<pb::RestartResponse>, Status> {
+        let (call, pb::RestartRequest { force }) = self.0.admit(request)?;
+        call.require_root().await?;
+        let (Restarter(restart), monitor) = self.2.as_ref().ok_or_else(not_here)?;
+        if !force && let Some(risk) = monitor.risk_of_stop().await.map_err(failure)? {
+            return Err(not_restarted(&risk));
+        }
+        let release = restart().await.map_err(|why| not_restarted(&why))?;
+        let header = Some(header::without_revision(&call));
+        Ok(Response::new(pb::RestartResponse { header, release }))
     }
 }
 

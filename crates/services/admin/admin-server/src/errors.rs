@@ -12,6 +12,11 @@ pub(crate) fn claim_lost() -> Status {
     status(Code::FailedPrecondition, text, true)
 }
 
+/// The member goes on as it is.
+pub(crate) fn not_restarted(why: &str) -> Status {
+    status(Code::FailedPrecondition, &format!("synod: the member does not restart: {why}"), true)
+}
+
 /// An acquisition names no session.
 pub(crate) fn no_lease() -> Status {
     let text = "synod: a lock needs a session's lease; open one with OpenSession, or grant a lease";

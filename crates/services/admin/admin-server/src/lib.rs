@@ -1,5 +1,5 @@
 //! Synod's own gRPC services about the cluster as a whole: access keys, broadcasts, the cluster's time, version and placement, key
-//! spaces, locks, monitoring, the built-in CAs, and the import of znodes. Each is a module, and [`add_calls`] puts them on a port.
+//! spaces, locks, monitoring, settings, the built-in CAs, and the import of znodes. Each is a module, and [`add_calls`] puts them on a port.
 //!
 //! They follow the conventions of etcd's API, so they have its response headers, its errors and its JSON gateway.
 //!
@@ -28,10 +28,12 @@ mod limits;
 mod locks;
 mod monitoring;
 mod replicas;
+mod settings;
 mod setup;
 mod time;
 mod tree;
 
 pub use calls::add_calls;
-pub use cluster::ProtocolPorts;
-pub use monitoring::{Monitor, NodeFacts, ReadChunkLayout};
+pub use cluster::{ProtocolPorts, Restarter};
+pub use monitoring::{FlagValue, Monitor, NodeFacts, ReadChunkLayout};
+pub use settings::{SettingRules, check_live_setting, live_settings};

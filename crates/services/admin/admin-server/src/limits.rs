@@ -61,3 +61,50 @@ pub(crate) const FREE_SPACE_SAMPLES_MAX: usize = 300;
 /// The size from which on an entry takes no further restored znodes. It also has the data of existing ones, so it can be larger
 /// than its request.
 pub(crate) const RESTORED_ZNODES_BYTES_MAX: usize = 512 << 10;
+
+/// How often a member tries the ports and the links of the others, and how soon again after a failure.
+pub(crate) const PROBE_INTERVAL: Duration = Duration::from_secs(20);
+pub(crate) const PROBE_RETRY_DELAY: Duration = Duration::from_secs(3);
+
+/// How long one attempt may take: enough for a lost packet on a link between continents.
+pub(crate) const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// So many failures in a row count. A member that stops has closed its ports for less time.
+pub(crate) const PROBE_FAILURES_MIN: u32 = 3;
+
+/// After so many, a member returns to the usual interval: the address may be one that only clients can reach.
+pub(crate) const PROBE_RETRIES_MAX: u32 = 10;
+
+/// The bytes that a large probe sends each way: more than a jumbo frame.
+pub(crate) const LARGE_PROBE_BYTES: u16 = 16 << 10;
+
+/// How often one member collects the cluster's health for alerts and the history.
+pub(crate) const WATCH_INTERVAL: Duration = Duration::from_secs(15);
+
+/// How long a finding lasts before it is announced, unless the operator says otherwise: longer than the restart of a member.
+pub(crate) const ALERT_AFTER_SECONDS_DEFAULT: u64 = 60;
+
+/// How often that member also takes a sample of the figures, and makes a diagnosis.
+pub(crate) const SAMPLE_INTERVAL: Duration = Duration::from_mins(5);
+
+/// How long samples and findings that have ended are kept.
+pub(crate) const HISTORY_SECONDS: u32 = 7 * 86_400;
+
+/// How many findings a member keeps, and how many of them may be open. With the samples, that is about 1 MiB.
+pub(crate) const PAST_FINDINGS_MAX: usize = 1000;
+pub(crate) const OPEN_FINDINGS_MAX: usize = 200;
+
+/// How many notifications wait for a webhook that is down. The oldest ones are dropped.
+pub(crate) const NOTIFICATIONS_WAITING_MAX: usize = 2 * OPEN_FINDINGS_MAX;
+
+/// The pause between two of them: Slack takes one a second.
+pub(crate) const NOTIFICATION_PAUSE: Duration = Duration::from_secs(1);
+
+/// How long a webhook or the receiver of heartbeats may take.
+pub(crate) const OUTSIDE_CALL_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How often the heartbeat URL is called at most. The services that watch such calls take one a minute.
+pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(55);
+
+/// The longest value of a setting, in bytes: a hundred host names.
+pub(crate) const SETTING_BYTES_MAX: usize = 8 << 10;

@@ -6,9 +6,12 @@
 //! For a diagnosis (`monitor/doctor.rs`), each member measures itself for some seconds (`measure.rs`), and sends the messages of
 //! `measurements.rs`. `findings/diagnosis.rs` judges them, and the members' accounts of requests, which `accounts.rs` adds up.
 //!
+//! Without being asked, each member tries the ports and links of the others (`probes.rs`), and one watches the cluster
+//! (`monitor/watch.rs`): `tracker.rs` says which findings last, `history.rs` keeps them, and `notifications.rs` sends them.
+//!
 //! # Invariants
 //! - No call needs a majority, and each waits for a member only for a bounded time. None writes.
-//! - Reports are collected only on request. Concurrent callers share one collection, except that each diagnosis has its own period.
+//! - Concurrent callers share one collection, except that each diagnosis has its own period.
 //! - Only the fields `client`, `key`, `object` and `command` of a finding name clients and their data, so that a bug report can leave them out.
 
 mod accounts;
@@ -16,23 +19,32 @@ mod copies;
 mod disk_use;
 mod findings;
 mod free_space;
+mod history;
 mod locks;
 mod machine;
 mod measure;
 mod measurements;
 mod metrics;
 mod monitor;
+mod notifications;
 mod observation;
+mod outside;
 mod own_problems;
 mod pauses;
+mod probes;
 mod reports;
+mod tracker;
 mod traffic;
 mod verdict;
 
 pub use measure::NodeFacts;
 pub use monitor::{Monitor, ReadChunkLayout};
+pub(crate) use outside::parse_outside_url;
+pub use reports::FlagValue;
 
-use crate::limits::{DIAGNOSIS_SECONDS, DIAGNOSIS_SECONDS_DEFAULT, SLOW_REQUESTS_MAX};
+use crate::limits::{
+    DIAGNOSIS_SECONDS, DIAGNOSIS_SECONDS_DEFAULT, HISTORY_SECONDS, SLOW_REQUESTS_MAX,
+};
 use synod_api::synod::monitoring::v1 as pb;
 use synod_auth::Need;
 use synod_frontend::accounting::KEPT_SECONDS;
@@ -59,7 +71,7 @@ impl pb::monitoring_server::Monitoring for Monitoring {
         &self,
         request: Request<pb::HealthRequest>,
     ) -> Result<Response<pb::HealthResponse>, Status> {
-        let (call, pb::HealthRequest { fresh }) = self.base.admit(request)?;
+        let (call, pb::HealthRequest { fresh }) = self.base.admit_diagnosis(request)?;
         call.access.require_login().await.map_err(failure)?;
         let health = self.monitor()?.health(fresh).await.map_err(failure)?;
         let is_root = call.access.allows(&Need::Root);
@@ -80,7 +92,7 @@ impl pb::monitoring_server::Monitoring for Monitoring {
         &self,
         request: Request<pb::TrafficRequest>,
     ) -> Result<Response<pb::TrafficResponse>, Status> {
-        let (call, pb::TrafficRequest {}) = self.base.admit(request)?;
+        let (call, pb::TrafficRequest {}) = self.base.admit_diagnosis(request)?;
         call.access.require_login().await.map_err(failure)?;
         let traffic = self.monitor()?.traffic().await.map_err(failure)?;
         let header = Some(header::without_revision(&call));
@@ -91,7 +103,7 @@ impl pb::monitoring_server::Monitoring for Monitoring {
         &self,
         request: Request<pb::SlowRequestsRequest>,
     ) -> Result<Response<pb::SlowRequestsResponse>, Status> {
-        let (call, pb::SlowRequestsRequest { id }) = self.base.admit(request)?;
+        let (call, pb::SlowRequestsRequest { id }) = self.base.admit_diagnosis(request)?;
         call.require_known_root().await?;
         let all = self.monitor()?.slow_requests().await.map_err(failure)?;
         let wanted = all.requests.iter().filter(|request| id.is_empty() || request.id == id);
@@ -106,7 +118,7 @@ impl pb::monitoring_server::Monitoring for Monitoring {
         &self,
         request: Request<pb::TopRequest>,
     ) -> Result<Response<pb::TopResponse>, Status> {
-        let (call, pb::TopRequest { seconds }) = self.base.admit(request)?;
+        let (call, pb::TopRequest { seconds }) = self.base.admit_diagnosis(request)?;
         call.access.require_login().await.map_err(failure)?;
         let seconds =
             if seconds == 0 { DIAGNOSIS_SECONDS_DEFAULT.into() } else { kept_seconds(seconds)? };
@@ -121,10 +133,10 @@ impl pb::monitoring_server::Monitoring for Monitoring {
         request: Request<pb::DiagnoseRequest>,
     ) -> Result<Response<pb::DiagnoseResponse>, Status> {
         let (call, pb::DiagnoseRequest { seconds, latest, past_seconds }) =
-            self.base.admit(request)?;
+            self.base.admit_diagnosis(request)?;
         call.require_known_root().await?;
         let (monitor, seconds) = (self.monitor()?, diagnosis_seconds(seconds)?);
-        let past_seconds = kept_seconds(past_seconds)?;
+        let past_seconds = history_seconds(past_seconds)?;
         let diagnosis = if latest {
             monitor.latest_diagnosis(past_seconds)
         } else {
@@ -141,11 +153,23 @@ impl pb::monitoring_server::Monitoring for Monitoring {
         &self,
         request: Request<pb::DescribeRequest>,
     ) -> Result<Response<pb::DescribeResponse>, Status> {
-        let (call, pb::DescribeRequest {}) = self.base.admit(request)?;
+        let (call, pb::DescribeRequest {}) = self.base.admit_diagnosis(request)?;
         call.require_known_root().await?;
         let described = self.monitor()?.describe().await.map_err(failure)?;
         let header = Some(header::without_revision(&call));
         Ok(Response::new(pb::DescribeResponse { header, ..described }))
+    }
+
+    async fn history(
+        &self,
+        request: Request<pb::HistoryRequest>,
+    ) -> Result<Response<pb::HistoryResponse>, Status> {
+        let (call, pb::HistoryRequest { seconds }) = self.base.admit_diagnosis(request)?;
+        call.require_known_root().await?;
+        let seconds = if seconds == 0 { HISTORY_SECONDS } else { history_seconds(seconds)? };
+        let history = self.monitor()?.history(seconds).await.map_err(failure)?;
+        let header = Some(header::without_revision(&call));
+        Ok(Response::new(pb::HistoryResponse { header, ..history }))
     }
 }
 
@@ -155,6 +179,14 @@ fn diagnosis_seconds(asked: u32) -> Result<u8, Status> {
         let (least, most) = DIAGNOSIS_SECONDS.into_inner();
         Status::invalid_argument(format!("synod: a diagnosis takes {least} to {most} seconds"))
     })
+}
+
+fn history_seconds(asked: u32) -> Result<u32, Status> {
+    if asked > HISTORY_SECONDS {
+        let text = format!("synod: members keep their history for {HISTORY_SECONDS} seconds");
+        return Err(Status::invalid_argument(text));
+    }
+    Ok(asked)
 }
 
 fn kept_seconds(asked: u32) -> Result<u16, Status> {

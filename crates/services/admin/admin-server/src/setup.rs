@@ -101,6 +101,7 @@ impl pb::setup_server::Setup for Setup {
             client_authorities: enrolled.client_authorities,
             peer_authorities: enrolled.peer_authorities,
             settings: enrolled.settings,
+            shared_settings: enrolled.shared_settings,
         }))
     }
 }
@@ -128,7 +129,7 @@ fn response(
     Ok(Response::new(pb::StatusResponse { header, authorities, waiting_for }))
 }
 
-fn status_of(error: Error) -> Status {
+pub(crate) fn status_of(error: Error) -> Status {
     match error {
         Error::Refused(text) => refused(&text),
         Error::Cluster(cause) => failure(cause),

@@ -6,7 +6,9 @@ mod backups;
 pub(super) mod diagnosis;
 mod groups;
 mod members;
+mod paths;
 mod safety;
+mod settings;
 mod space;
 #[cfg(test)]
 mod tests;
@@ -17,7 +19,8 @@ use super::observation::Observation;
 use synod_service::Finding;
 
 /// Causes come before their consequences. Among findings of equal severity, this order stays.
-const CHECKS: [fn(&Observation) -> Vec<Finding>; 15] = [
+const CHECKS: [fn(&Observation) -> Vec<Finding>; 18] = [
+    paths::large_packets,
     groups::without_majority,
     members::down,
     groups::without_leader,
@@ -31,6 +34,8 @@ const CHECKS: [fn(&Observation) -> Vec<Finding>; 15] = [
     groups::degraded,
     safety::verdicts,
     groups::closed_ports,
+    paths::unreachable_ports,
+    settings::differences,
     members::clocks,
     backups::old,
 ];
@@ -42,6 +47,10 @@ fn of_services(cluster: &Observation) -> Vec<Finding> {
 /// Everything that is wrong, the worst first.
 pub(super) fn find(cluster: &Observation) -> Vec<Finding> {
     let mut findings: Vec<_> = CHECKS.iter().flat_map(|check| check(cluster)).collect();
+    // Such a member only seems to be down, and restarting it would not help.
+    let losing = findings.iter().filter(|it| it.kind == paths::LARGE_PACKETS_LOST);
+    let losing: Vec<_> = losing.map(|it| it.member.clone()).collect();
+    findings.retain(|it| !(members::ABSENCES.contains(&it.kind) && losing.contains(&it.member)));
     findings.sort_by_key(|finding| !finding.is_critical);
     findings
 }

@@ -1,16 +1,27 @@
 //! Finds the queues of locks in a key space. Most clients queue by themselves, with keys of their leases, so only the state shows them.
 
+use bytes::Bytes;
 use std::collections::BTreeMap;
-use synod_mvcc::{KeyRange, LeaseId, LockName, Mode, Range, ReadError, Reader, TREE_PREFIX};
+use synod_mvcc::{
+    KeyRange, KeyValue, LeaseId, LockName, Mode, Range, ReadError, Reader, TREE_PREFIX,
+};
 
 /// The digits that ZooKeeper appends to the name of a sequential znode.
 const SEQUENCE_DIGITS: usize = 10;
 
-/// The number of waiters of each lock that has some, by its name. Looks at no more than `budget` leases and keys, and reduces it.
+/// A lock that has waiters.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct Contention {
+    pub(super) waiters: u64,
+    /// The lease of the oldest claim.
+    pub(super) holder: LeaseId,
+}
+
+/// Each lock that has waiters, by its name. Looks at no more than `budget` leases and keys, and reduces it.
 pub(super) fn waiters(
     reader: &Reader,
     budget: &mut usize,
-) -> Result<BTreeMap<Vec<u8>, u64>, ReadError> {
+) -> Result<BTreeMap<Vec<u8>, Contention>, ReadError> {
     let mut queues = BTreeMap::<Vec<u8>, Queue>::new();
     // The other half is for their keys.
     let leases = reader.leases_from(LeaseId(i64::MIN), *budget / 2)?;
@@ -21,15 +32,17 @@ pub(super) fn waiters(
         *budget = budget.saturating_sub(looked_at);
         for key in keys {
             let Some((name, mode)) = claim(&key, lease.lease) else { continue };
-            let queue =
-                queues.entry(name).or_insert(Queue { claims: 0, shared: 0, permits: 1, key });
-            queue.add(mode);
+            let empty = || Queue { keys: Vec::new(), shared: 0, permits: 1 };
+            queues.entry(name).or_insert_with(empty).add(key, mode);
         }
     }
     let mut waiters = BTreeMap::new();
     for (name, queue) in queues {
-        if queue.waiters() > 0 && !is_election(reader, &queue)? {
-            waiters.insert(name, queue.waiters());
+        if queue.waiters() > 0
+            && let Some(oldest) = oldest_claim(reader, &queue)?
+            && !is_candidate(&oldest)
+        {
+            waiters.insert(name, Contention { waiters: queue.waiters(), holder: oldest.lease });
         }
     }
     Ok(waiters)
@@ -39,18 +52,17 @@ pub(super) fn waiters(
 const LEASE_KEYS_MAX: usize = 100;
 
 struct Queue {
-    claims: u64,
+    /// Those of its claims.
+    keys: Vec<Bytes>,
     /// The claims that may hold together with each other.
     shared: u64,
     /// How many of the others may hold at once.
     permits: u64,
-    /// That of one claim.
-    key: bytes::Bytes,
 }
 
 impl Queue {
-    fn add(&mut self, mode: Mode) {
-        self.claims += 1;
+    fn add(&mut self, key: Bytes, mode: Mode) {
+        self.keys.push(key);
         match mode {
             Mode::Exclusive => {}
             Mode::Shared => self.shared += 1,
@@ -60,7 +72,7 @@ impl Queue {
 
     /// At least so many wait, whatever their order.
     fn waiters(&self) -> u64 {
-        self.claims.saturating_sub(self.shared.max(self.permits))
+        (self.keys.len() as u64).saturating_sub(self.shared.max(self.permits))
     }
 }
 
@@ -82,13 +94,17 @@ fn znode_claim(key: &[u8]) -> Option<&[u8]> {
     (sequence.iter().all(u8::is_ascii_digit) && has(b"lock") && !has(b"rlock")).then_some(parent)
 }
 
-/// Candidates wait by design. Their claims have a value, which those of etcd's locks have not.
-fn is_election(reader: &Reader, queue: &Queue) -> Result<bool, ReadError> {
-    if queue.key.starts_with(TREE_PREFIX) {
-        return Ok(false);
+fn oldest_claim(reader: &Reader, queue: &Queue) -> Result<Option<KeyValue>, ReadError> {
+    let mut claims = Vec::new();
+    for key in &queue.keys {
+        claims.extend(reader.range_stale(&Range::of(KeyRange::single(key.clone())))?.keys);
     }
-    let found = reader.range_stale(&Range::of(KeyRange::single(queue.key.clone())))?;
-    Ok(found.keys.iter().any(|it| !it.value.is_empty()))
+    Ok(claims.into_iter().min_by_key(|claim| claim.create_revision))
+}
+
+/// The candidates of an election wait by design. Their claims have a value, which those of etcd's locks have not.
+fn is_candidate(claim: &KeyValue) -> bool {
+    !claim.key.starts_with(TREE_PREFIX) && !claim.value.is_empty()
 }
 
 #[cfg(test)]
@@ -109,8 +125,8 @@ mod tests {
     #[test]
     fn claims_that_may_hold_together_do_not_wait() {
         let waiters = |modes: &[Mode]| {
-            let mut queue = Queue { claims: 0, shared: 0, permits: 1, key: [].as_slice().into() };
-            modes.iter().for_each(|mode| queue.add(*mode));
+            let mut queue = Queue { keys: Vec::new(), shared: 0, permits: 1 };
+            modes.iter().for_each(|mode| queue.add(Bytes::new(), *mode));
             queue.waiters()
         };
         assert_eq!(waiters(&[Mode::Exclusive; 9]), 8);

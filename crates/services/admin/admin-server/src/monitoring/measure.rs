@@ -1,12 +1,13 @@
 //! Measures this member for a diagnosis: compares its counters over a period, and records what its clients do meanwhile.
 
 use super::free_space::{FreeSpace, FreeSpaceHistory};
-use super::locks;
+use super::locks::{self, Contention};
 use super::measurements::{
     Certificate, Conflicts, DiskTrend, History, LaggingClient, LargeReads, Link, LockQueue,
     Measurements, Samples, Subject,
 };
 use super::pauses::PauseProbe;
+use super::reports::FlagValue;
 use crate::limits::{
     DIAGNOSIS_SECONDS, LOCK_SCAN_KEYS_MAX, MEASURED_ENTRIES_MAX, MEASUREMENTS_MAX,
 };
@@ -18,6 +19,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use synod_access::{Access, GroupContent, KnownGroup, LinkMetrics, NodeMetrics};
+use synod_api::synod::cluster::v1::Port;
 use synod_consensus::GroupId;
 use synod_frontend::usage::{self, KEY_BYTES_MAX, Lag, Unit, Usage};
 use synod_mvcc::Reader;
@@ -41,6 +43,10 @@ pub struct NodeFacts {
     pub certificates: Box<dyn Fn() -> Vec<(&'static str, i64)> + Send + Sync>,
     /// Names and values for a bug report, so without secrets.
     pub settings: Vec<(&'static str, String)>,
+    /// What it runs with, for each flag that is also a setting of the cluster.
+    pub flags: Vec<FlagValue>,
+    /// Its ports for the protocols other than etcd's.
+    pub ports: Vec<Port>,
 }
 
 impl fmt::Debug for NodeFacts {
@@ -63,7 +69,7 @@ pub(super) struct Meter {
 struct Snapshot {
     free: FreeSpace,
     lags: BTreeMap<u64, (Arc<str>, Lag)>,
-    waiters: BTreeMap<Subject, u64>,
+    waiters: BTreeMap<Subject, Contention>,
 }
 
 /// A key space that this member leads.
@@ -209,7 +215,7 @@ fn conflicts_of((of, counts): (usage::Subject, usage::Counts)) -> Conflicts {
     Conflicts { subject: subject(of), requests: counts.requests, failures: counts.failures }
 }
 
-fn waiters(led: &[Led]) -> BTreeMap<Subject, u64> {
+fn waiters(led: &[Led]) -> BTreeMap<Subject, Contention> {
     let (mut all, mut left) = (BTreeMap::new(), LOCK_SCAN_KEYS_MAX);
     for (scanned, Led { name, reader, .. }) in led.iter().enumerate() {
         // Each key space gets its share, and what those before it have left.
@@ -226,10 +232,13 @@ fn waiters(led: &[Led]) -> BTreeMap<Subject, u64> {
 }
 
 fn lock_queues(middle: &Snapshot, end: &Snapshot) -> Vec<LockQueue> {
-    let queue = |(subject, waiters): (&Subject, &u64)| {
+    let queue = |(subject, now): (&Subject, &Contention)| {
+        let before = middle.waiters.get(subject)?;
         Some(LockQueue {
             subject: subject.clone(),
-            waiters: *middle.waiters.get(subject)?.min(waiters),
+            waiters: before.waiters.min(now.waiters),
+            holder: now.holder.0,
+            has_kept_holder: before.holder == now.holder,
         })
     };
     worst(end.waiters.iter().filter_map(queue), |queue| queue.waiters)

@@ -181,6 +181,12 @@ pub(super) struct LockQueue {
     /// In the middle of the period or at its end, whichever are fewer.
     #[prost(uint64, tag = 2)]
     pub(super) waiters: u64,
+    /// The lease or session of the oldest claim at the end of the period; 0 in releases that do not report it.
+    #[prost(int64, tag = 3)]
+    pub(super) holder: i64,
+    /// Whether that was the same in the middle.
+    #[prost(bool, tag = 4)]
+    pub(super) has_kept_holder: bool,
 }
 
 /// A client that at the end of the period was not yet sent what there was in its middle.

@@ -2,16 +2,19 @@
 
 mod doctor;
 mod judge;
+mod watch;
 
 use super::measure::{Meter, NodeFacts};
 use super::measurements::Measurements;
 use super::observation::{Observation, ObservedMember};
-use super::reports::{Received, Report, Slow, State, Traffic, ask, respond};
+use super::probes::Probes;
+use super::reports::{Echo, Received, Report, Slow, State, Traffic, ask, respond};
 use super::{disk_use, findings, machine, metrics, own_problems, traffic};
 use crate::limits::{
     CATCH_UP_PAUSE, CATCH_UP_ROUNDS_MAX, LOG_SIZE_SHARED_FOR, MEASUREMENT_GRACE,
     OBSERVATION_GAP_MAX, REPORT_TIMEOUT, REPORTS_SHARED_FOR, TRAFFIC_SHARED_FOR,
 };
+use crate::settings::shared_settings;
 use crate::time::now_milliseconds;
 use futures::future::join_all;
 use std::cmp::Reverse;
@@ -23,6 +26,7 @@ use std::{fmt, io};
 use synod_access::{
     Access, Failure, InboundStream, KnownMember, Overview, Peers, Service, serve_streams,
 };
+use synod_api::synod::cluster::v1::OwnValue;
 use synod_api::synod::monitoring::v1 as pb;
 use synod_catalog::{ChunkLayout, Gap};
 use synod_consensus::StoreId;
@@ -50,6 +54,10 @@ struct Shared {
     pages: Arc<Pages>,
     meter: Meter,
     started: Instant,
+    /// The same moment by the machine's clock.
+    started_milliseconds: u64,
+    probes: Probes,
+    watch: watch::Watch,
     health: Recent<Health>,
     /// Shares nothing, but lets one collection run at a time.
     fresh_health: Recent<Health>,
@@ -127,6 +135,9 @@ impl Monitor {
             pages: Arc::new(pages),
             meter: Meter::new(frontend.as_node(), frontend.metrics.usage(), facts),
             started: Instant::now(),
+            started_milliseconds: now_milliseconds(),
+            probes: Probes::default(),
+            watch: watch::Watch::default(),
             health: Recent::shared_for(REPORTS_SHARED_FOR),
             fresh_health: Recent::shared_for(Duration::ZERO),
             own_gaps: Recent::shared_for(REPORTS_SHARED_FOR),
@@ -140,20 +151,41 @@ impl Monitor {
         Self(shared)
     }
 
-    /// Sends reports to the members that ask, and records the free space, until the node stops. The transport limits the number
-    /// of streams.
+    /// Sends reports to the members that ask, records the free space, and watches the others, until the node stops. The transport
+    /// limits the number of streams.
     pub async fn serve_peers(self) {
         let answer = |_, stream| Arc::clone(&self.0).respond_to(stream);
         let respond = serve_streams(&*self.0.peers, Service::REPORTS, answer);
         tokio::select! {
             () = respond => {}
             () = self.0.meter.record() => {}
+            () = self.0.probes.run(&self.0.node, &*self.0.peers) => {}
+            () = self.watch() => {}
         }
     }
 
     pub(super) async fn health(&self, is_fresh: bool) -> Result<Arc<Health>, Failure> {
         let recent = if is_fresh { &self.0.fresh_health } else { &self.0.health };
         recent.get(|last| Arc::clone(&self.0).collect_health(last)).await
+    }
+
+    /// Why the others cannot serve everything without this member; `None` if they can.
+    pub(crate) async fn risk_of_stop(&self) -> Result<Option<String>, Failure> {
+        let cluster = &self.health(true).await?.observation;
+        let verdict = cluster.verdicts().remove(&self.0.peers.store()).unwrap_or_default();
+        Ok(judge::clauses(&cluster.explain_risks(&verdict.against_stop)))
+    }
+
+    /// For each flag, the members that have a value of their own.
+    pub(crate) async fn own_flags(&self) -> Result<BTreeMap<String, Vec<OwnValue>>, Failure> {
+        let mut flags = BTreeMap::<_, Vec<_>>::new();
+        for (member, state) in self.health(true).await?.observation.reports() {
+            for flag in state.flags.iter().filter(|flag| flag.is_own) {
+                let own = OwnValue { member: member.name(), value: flag.value.clone() };
+                flags.entry(flag.name.clone()).or_default().push(own);
+            }
+        }
+        Ok(flags)
     }
 
     /// The response without its header.
@@ -199,6 +231,15 @@ impl Shared {
                 let seconds = stream.read_u16().await?;
                 respond(stream, self.own_accounts(seconds).await).await
             }
+            Echo::QUESTION => {
+                let mut padding = vec![0; stream.read_u16().await?.into()];
+                stream.read_exact(&mut padding).await?;
+                respond(stream, Echo { ports: self.meter.facts.ports.clone(), padding }).await
+            }
+            pb::HistoryResponse::QUESTION => {
+                let seconds = stream.read_u32().await?;
+                respond(stream, self.own_history(seconds)).await
+            }
             _ => Err(io::ErrorKind::Unsupported.into()),
         }
     }
@@ -230,6 +271,7 @@ impl Shared {
                 memory_limit_bytes: synod_memory::memory_limit_bytes().unwrap_or(0),
                 time_milliseconds: now_milliseconds(),
                 cpu_milliseconds: machine::cpu_milliseconds(),
+                started_milliseconds: self.started_milliseconds,
             },
             groups: replicas,
             problems: of_services.into_iter().chain(problems.current()).map(Into::into).collect(),
@@ -237,7 +279,14 @@ impl Shared {
             chunks,
             sagas,
             disk_uses,
+            flags: self.meter.facts.flags.clone(),
+            probes: self.probes.ports(),
+            loses_large_packets: self.probes.losing_large_packets(),
         })
+    }
+
+    fn own_history(&self, seconds: u32) -> pb::HistoryResponse {
+        self.watch.history().within(now_milliseconds(), seconds).response()
     }
 
     /// Merging an hour takes milliseconds, which the threads that serve clients cannot spare.
@@ -372,6 +421,7 @@ impl Shared {
             service_findings: Vec::new(),
             chunks,
             copies: self.node.copies()?,
+            settings: shared_settings(&self.node)?,
             committed: BTreeMap::new(),
         };
         observation.committed = observation.highest_commit_indexes();

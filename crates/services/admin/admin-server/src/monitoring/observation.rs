@@ -5,7 +5,7 @@ use crate::time::milliseconds;
 use std::collections::BTreeMap;
 use synod_access::{BackupRecord, GroupContent, KnownGroup, KnownMember};
 use synod_api::synod::monitoring::v1 as pb;
-use synod_catalog::{ChunkLayout, Copies};
+use synod_catalog::{ChunkLayout, Copies, Settings};
 use synod_consensus::StoreId;
 use synod_service::{Finding, Reported};
 
@@ -25,6 +25,8 @@ pub(super) struct Observation {
     /// `None` if there are no chunks.
     pub(super) chunks: Option<ChunkLayout>,
     pub(super) copies: Copies,
+    /// The cluster's settings, without the secret ones.
+    pub(super) settings: Settings,
     /// For each group, the highest commit index in the first reports.
     pub(super) committed: BTreeMap<u64, u64>,
 }

@@ -5,6 +5,7 @@ use crate::time::now_milliseconds;
 use prost::Message;
 use std::io;
 use synod_access::{FindingKind, LocalGroup, LocalReplica, MemberProblem};
+use synod_api::synod::cluster::v1::Port;
 use synod_api::synod::monitoring::v1 as pb;
 use synod_service::limits::REPORT_BYTES_MAX;
 use synod_service::{ChunkReport, SagaReport, StoreReport};
@@ -38,6 +39,52 @@ pub(super) struct State {
     /// Empty in releases that do not report it.
     #[prost(message, repeated, tag = 12)]
     pub(super) disk_uses: Vec<pb::DiskUse>,
+    /// Empty in releases that do not report them.
+    #[prost(message, repeated, tag = 13)]
+    pub(super) flags: Vec<FlagValue>,
+    /// The ports of other members that it has tried.
+    #[prost(message, repeated, tag = 14)]
+    pub(super) probes: Vec<PortProbe>,
+    /// The members with which it can exchange small packets, but no large ones.
+    #[prost(uint64, repeated, tag = 15)]
+    pub(super) loses_large_packets: Vec<u64>,
+}
+
+/// What a node runs with, for a flag that is also a setting of the cluster.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct FlagValue {
+    /// Without dashes.
+    #[prost(string, tag = 1)]
+    pub name: String,
+    /// As it was written; empty if the flag has no default, and is not set.
+    #[prost(string, tag = 2)]
+    pub value: String,
+    /// Whether the node's command line or configuration file has it.
+    #[prost(bool, tag = 3)]
+    pub is_own: bool,
+}
+
+/// The result of connecting to a port of another member.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub(super) struct PortProbe {
+    #[prost(uint64, tag = 1)]
+    pub(super) member: u64,
+    #[prost(string, tag = 2)]
+    pub(super) protocol: String,
+    #[prost(string, tag = 3)]
+    pub(super) url: String,
+    #[prost(bool, tag = 4)]
+    pub(super) is_reached: bool,
+}
+
+/// The response to a probe.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Echo {
+    #[prost(message, repeated, tag = 1)]
+    pub(super) ports: Vec<Port>,
+    /// As long as that of the question.
+    #[prost(bytes = "vec", tag = 2)]
+    pub(super) padding: Vec<u8>,
 }
 
 /// See [`MemberProblem`].
@@ -153,6 +200,16 @@ impl Report for pb::MemberDescription {
 /// The question has two more bytes: the length of the period in seconds, big-endian.
 impl Report for synod_frontend::accounting::Accounts {
     const QUESTION: u8 = 6;
+}
+
+/// The question has two more bytes, big-endian, with the length of the padding that follows.
+impl Report for Echo {
+    const QUESTION: u8 = 7;
+}
+
+/// The question has four more bytes: the length of the period in seconds, big-endian.
+impl Report for pb::HistoryResponse {
+    const QUESTION: u8 = 8;
 }
 
 impl From<LocalGroup> for GroupReport {

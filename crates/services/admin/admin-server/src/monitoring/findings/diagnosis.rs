@@ -15,6 +15,7 @@ mod requests;
 #[cfg(test)]
 mod tests;
 
+pub(in super::super) use past::add_ended;
 pub(in super::super) use requests::Requests;
 
 use super::super::measurements::Measurements;
@@ -24,7 +25,8 @@ use super::find;
 use crate::monitoring::findings::groups::{
     KEY_SPACE_UNAVAILABLE, MESSAGES_UNAVAILABLE, NO_LEADER, NO_MAJORITY,
 };
-use crate::monitoring::findings::members::{MEMBER_DOWN, MEMBER_UNREACHABLE};
+use crate::monitoring::findings::members::ABSENCES;
+use crate::monitoring::findings::paths::LARGE_PACKETS_LOST;
 use crate::monitoring::findings::space::QUOTA_EXCEEDED;
 use std::collections::{BTreeMap, BTreeSet};
 use synod_access::{ClusterEvent, FindingKind};
@@ -35,9 +37,6 @@ use synod_service::diagnosis::worst;
 /// The findings that say that requests fail or wait, but not why.
 const OUTAGES: [FindingKind; 4] =
     [NO_MAJORITY, KEY_SPACE_UNAVAILABLE, MESSAGES_UNAVAILABLE, NO_LEADER];
-
-/// The findings that a member is not reached.
-const ABSENCES: [FindingKind; 2] = [MEMBER_DOWN, MEMBER_UNREACHABLE];
 
 /// A cluster at the end of a period, and what its members have measured during it.
 #[derive(Clone, Copy)]
@@ -88,11 +87,24 @@ pub(in super::super) fn diagnose(measured: Measured<'_>) -> Vec<Finding> {
     syncs.retain(|it| !impaired.contains(&it.member));
     let (one_way, not_dialled) = links::one_way(measured);
     let absences = absences.into_iter().filter(|it| !not_dialled.contains(&it.member)).collect();
-    let links = links::slow_or_lossy(measured, &impaired);
+    let mut links = links::slow_or_lossy(measured, &impaired);
+    let black_holes: Vec<_> = others.extract_if(.., |it| it.kind == LARGE_PACKETS_LOST).collect();
+    // They explain the late pings and the broken connections.
+    links.retain(|_| black_holes.is_empty());
 
-    let mut findings =
-        [expired, one_way, absences, restarted, paused, starving_reads, starved, syncs, links]
-            .concat();
+    let mut findings = [
+        expired,
+        black_holes,
+        one_way,
+        absences,
+        restarted,
+        paused,
+        starving_reads,
+        starved,
+        syncs,
+        links,
+    ]
+    .concat();
     if others.iter().any(|it| OUTAGES.contains(&it.kind)) {
         findings.iter_mut().for_each(|cause| cause.is_critical = true);
     }
@@ -127,6 +139,7 @@ pub(in super::super) fn complete(
     findings.extend(requests.causes());
     findings.extend(of_services);
     findings.extend(requests.symptoms());
+    requests.suggest_limits(&mut findings);
     findings.extend(super::backups::missing(cluster));
     findings.sort_by_key(|finding| (!finding.is_critical, finding.is_advice));
     findings.iter().map(Finding::message).collect()

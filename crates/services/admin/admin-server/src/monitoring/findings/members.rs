@@ -5,9 +5,12 @@ use synod_access::{FindingKind, MEMBER_QUARANTINED};
 use synod_service::{Finding, list};
 
 const MEMBER_NOT_STARTED: FindingKind = FindingKind::new("member-not-started");
-pub(super) const MEMBER_DOWN: FindingKind = FindingKind::new("member-down");
+const MEMBER_DOWN: FindingKind = FindingKind::new("member-down");
 pub(super) const MEMBER_UNREACHABLE: FindingKind = FindingKind::new("member-unreachable");
 const CLOCK_OFFSET: FindingKind = FindingKind::new("clock-offset");
+
+/// The findings that a member is not reached.
+pub(super) const ABSENCES: [FindingKind; 2] = [MEMBER_DOWN, MEMBER_UNREACHABLE];
 
 /// How far a clock may differ from the others. The measurement is off by at most half of the timeout for reports, and clocks with
 /// NTP agree within milliseconds.

@@ -73,6 +73,7 @@ pub(super) fn healthy() -> Observation {
         service_findings: vec![],
         chunks: None,
         copies: Copies::Three,
+        settings: synod_catalog::Settings::default(),
         committed: [].into(),
     }
 }

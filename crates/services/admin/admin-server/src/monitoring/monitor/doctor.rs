@@ -1,6 +1,7 @@
 //! Collects what `synod doctor` shows and saves.
 
 use super::super::findings::diagnosis::{self, Measured, Requests};
+use super::super::findings::find;
 use super::super::measurements::Measurements;
 use super::super::observation::ObservedMember;
 use super::{Asking, Monitor, Outcome, Shared};
@@ -13,7 +14,7 @@ use std::sync::{Arc, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use synod_access::{Failure, KnownMember};
 use synod_api::synod::monitoring::v1 as pb;
-use synod_frontend::accounting::Row;
+use synod_frontend::accounting::{KEPT_SECONDS, Row};
 use synod_service::{Examination, PartitionCounts};
 
 /// The diagnoses for callers that do not wait.
@@ -28,8 +29,9 @@ impl Monitor {
     pub(in super::super) async fn diagnose(
         &self,
         seconds: u8,
-        past_seconds: u16,
+        since_seconds: u32,
     ) -> Result<pb::DiagnoseResponse, Failure> {
+        let past_seconds = u64::from(since_seconds).min(KEPT_SECONDS) as u16;
         let period = Duration::from_secs(seconds.into());
         let asked = Examination { node: &self.0.node, period, past_seconds: past_seconds.into() };
         let measuring = async {
@@ -57,9 +59,16 @@ impl Monitor {
         let measured =
             Measured { cluster: &cluster, seconds: seconds.into(), by_member: &measurements };
         let findings = diagnosis::diagnose(measured);
+        let mut findings =
+            diagnosis::complete(findings, of_services, (&requests, &events), &cluster);
+        if since_seconds > 0 {
+            let recorded = self.history(since_seconds).await?.findings;
+            diagnosis::add_ended(&mut findings, recorded, cluster.time_milliseconds);
+        }
         Ok(pb::DiagnoseResponse {
             header: None,
-            findings: diagnosis::complete(findings, of_services, (&requests, &events), &cluster),
+            findings,
+            kinds_of_health: find(&cluster).iter().map(|it| it.kind.to_string()).collect(),
             observed: names(true),
             unobserved: names(false),
             seconds: seconds.into(),
@@ -68,7 +77,7 @@ impl Monitor {
     }
 
     /// The last result of this call's diagnoses, or an empty one. Begins the next, unless one is running.
-    pub(in super::super) fn latest_diagnosis(&self, past_seconds: u16) -> pb::DiagnoseResponse {
+    pub(in super::super) fn latest_diagnosis(&self, past_seconds: u32) -> pb::DiagnoseResponse {
         let mut latest = self.0.latest(past_seconds);
         if !std::mem::replace(&mut latest.is_running, true) {
             let monitor = self.clone();
@@ -98,7 +107,7 @@ impl Monitor {
 }
 
 impl Shared {
-    fn latest(&self, past_seconds: u16) -> MutexGuard<'_, Latest> {
+    fn latest(&self, past_seconds: u32) -> MutexGuard<'_, Latest> {
         self.latest[usize::from(past_seconds > 0)].lock().unwrap_or_else(PoisonError::into_inner)
     }
 

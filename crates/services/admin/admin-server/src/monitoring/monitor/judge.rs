@@ -47,6 +47,6 @@ impl Shared {
     }
 }
 
-fn clauses(clauses: &[String]) -> Option<String> {
+pub(super) fn clauses(clauses: &[String]) -> Option<String> {
     (!clauses.is_empty()).then(|| clauses.join("; "))
 }

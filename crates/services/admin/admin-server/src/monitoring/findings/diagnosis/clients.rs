@@ -1,13 +1,14 @@
 //! Clients that read too much, that compete for a key or a lock, or that do not keep up with their watches.
 
-use super::super::super::measurements::{Conflicts, LargeReads, Measurements, Subject};
+use super::super::super::measurements::{Conflicts, LargeReads, LockQueue, Measurements, Subject};
 use super::Measured;
 use std::collections::BTreeMap;
 use synod_access::FindingKind;
+use synod_mvcc::TREE_PREFIX;
 use synod_service::Finding;
 use synod_service::diagnosis::{mebibytes, worst};
 
-const RANGE_READS_EXPENSIVE: FindingKind = FindingKind::new("range-reads-expensive");
+pub(super) const RANGE_READS_EXPENSIVE: FindingKind = FindingKind::new("range-reads-expensive");
 const KEY_CONTENDED: FindingKind = FindingKind::new("key-contended");
 const LOCK_CONTENDED: FindingKind = FindingKind::new("lock-contended");
 const WATCHER_LAGGING: FindingKind = FindingKind::new("watcher-lagging");
@@ -109,17 +110,32 @@ pub(super) fn contended_locks(measured: Measured<'_>) -> Vec<Finding> {
     let queues =
         measured.members().flat_map(|(member, it)| it.locks.iter().map(move |it| (member, it)));
     worst(queues.filter(|(_, queue)| queue.waiters >= WAITERS_MIN).map(|(member, queue)| {
+        let holding = match (queue.holder, queue.has_kept_holder) {
+            (0, _) => "",
+            (_, true) => " The same client held it both times.",
+            (_, false) => " Its holder has changed in between.",
+        };
         let evidence = format!(
-            "At least {} waited for it, in the middle and at the end of the period.",
+            "At least {} waited for it, in the middle and at the end of the period.{holding}",
             queue.waiters
         );
         let remedy =
             "Check whether its holder hangs. Otherwise hold it for less time, or split it.";
         let finding =
             about(LOCK_CONTENDED, &queue.subject, member.name(), "Clients queue for one lock");
-        let finding = Finding { is_advice: queue.waiters < WAITERS_WARNING_MIN, ..finding };
+        let is_advice = queue.waiters < WAITERS_WARNING_MIN;
+        let finding = Finding { is_advice, client: holder_of(queue), ..finding };
         (queue.waiters, finding.evidence(evidence).remedy(remedy, &[]))
     }))
+}
+
+/// Clients show the id of their lease or session in their logs, and the operator can end it.
+fn holder_of(queue: &LockQueue) -> String {
+    match queue.holder {
+        0 => String::new(),
+        id if queue.subject.key.starts_with(TREE_PREFIX) => format!("the holder: session {id:#x}"),
+        id => format!("the holder: lease {id:x}"),
+    }
 }
 
 pub(super) fn lagging(measured: Measured<'_>) -> Vec<Finding> {

@@ -1,7 +1,9 @@
-//! Finds what the cluster's events say about a period: repeated elections, and members that were down.
+//! Finds what the cluster's events and its history say about a period: repeated elections, members that were down, and findings
+//! that have ended.
 
 use std::collections::BTreeMap;
 use synod_access::{ClusterEvent, FindingKind};
+use synod_api::synod::monitoring::v1 as pb;
 use synod_service::Finding;
 use synod_service::diagnosis::{roughly, worst};
 
@@ -48,4 +50,39 @@ pub(in crate::monitoring) fn from_events(
         Finding::new(LEADERS_CHANGING, "", "Leaders keep changing.".to_owned()).evidence(evidence).remedy(remedy, &command)
     }));
     findings
+}
+
+/// Adds the last time of each recorded finding that has ended, unless it is among `findings` again. They come before the advice.
+pub(in crate::monitoring) fn add_ended(
+    findings: &mut Vec<pb::Finding>,
+    recorded: Vec<pb::PastFinding>,
+    now_ms: u64,
+) {
+    let advice = findings.split_off(findings.partition_point(|it| !it.is_advice));
+    for past in recorded.into_iter().rev().filter(|it| it.ended_milliseconds > 0) {
+        let Some(finding) = past.finding else { continue };
+        let is_same = |it: &pb::Finding| {
+            let is_absence = finding.kind == "member-down" && it.kind == MEMBER_WAS_DOWN.name();
+            (it.kind == finding.kind || is_absence)
+                && (&it.member, &it.object, &it.client)
+                    == (&finding.member, &finding.object, &finding.client)
+        };
+        if findings.iter().any(is_same) {
+            continue;
+        }
+        let evidence = format!(
+            "It lasted about {}, and ended {} ago. {}",
+            roughly(past.ended_milliseconds.saturating_sub(past.began_milliseconds) / 1000),
+            roughly(now_ms.saturating_sub(past.ended_milliseconds) / 1000),
+            finding.evidence
+        );
+        findings.push(pb::Finding {
+            is_critical: false,
+            text: format!("This is over: {}", finding.text),
+            evidence: evidence.trim_end().to_owned(),
+            since_milliseconds: past.began_milliseconds,
+            ..finding
+        });
+    }
+    findings.extend(advice);
 }

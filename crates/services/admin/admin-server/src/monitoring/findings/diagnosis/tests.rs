@@ -213,7 +213,8 @@ fn contention_and_lag_rank_after_the_slow_disk_that_may_cause_them() {
         vec![Conflicts { subject: subject("", "", "counter"), requests, failures }]
     };
     case.of(1).conflicts = conflicts(5000, 500);
-    case.of(2).locks = vec![LockQueue { subject: subject("", "", "jobs"), waiters: 2 }];
+    case.of(2).locks =
+        vec![LockQueue { subject: subject("", "", "jobs"), waiters: 2, ..LockQueue::default() }];
     case.has(&[]);
     case.of(1).conflicts = conflicts(50, 40);
     case.of(4).conflicts = conflicts(70, 60);

@@ -1,0 +1,242 @@
+//! Watches the cluster while nobody asks: for alerts, heartbeats and the history.
+//!
+//! Of the members that reach each other, the one with the lowest id watches. That needs no majority, so the last survivor does it too.
+//! A member that has announced a finding goes on until it has announced its end. So nothing is lost when the watcher changes, but
+//! something may be announced twice.
+
+use super::super::history::{self, History};
+use super::super::notifications::{self, Notifications};
+use super::super::outside;
+use super::super::tracker::Tracker;
+use super::{Asking, Health, Monitor};
+use crate::limits::{
+    ALERT_AFTER_SECONDS_DEFAULT, DIAGNOSIS_SECONDS_DEFAULT, DOCTOR_REPORT_TIMEOUT,
+    HEARTBEAT_INTERVAL, SAMPLE_INTERVAL, WATCH_INTERVAL,
+};
+use crate::settings::{ALERT_AFTER_SECONDS, ALERT_WEBHOOK, HEARTBEAT_URL, local_settings};
+use crate::time::now_milliseconds;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use synod_access::{Failure, FindingKind, MemberProblem};
+use synod_api::synod::monitoring::v1 as pb;
+use synod_catalog::{Inherited, Settings};
+use synod_consensus::GroupId;
+use tokio::task::spawn_blocking;
+use tokio::time::{Instant, sleep};
+use tracing::debug;
+
+const HEARTBEAT_FAILING: FindingKind = FindingKind::new("heartbeat-failing");
+
+/// The members close the steps of their traffic every 10 s, each by its own clock.
+const TRAFFIC_DELAY_SECONDS: u64 = 15;
+
+/// What the tasks of the watch share.
+#[derive(Debug, Default)]
+pub(super) struct Watch {
+    history: Mutex<History>,
+    /// Held while the file is written.
+    saving: tokio::sync::Mutex<()>,
+    notifications: Notifications,
+}
+
+impl Watch {
+    pub(super) fn history(&self) -> MutexGuard<'_, History> {
+        self.history.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Monitor {
+    /// Never returns.
+    pub(super) async fn watch(&self) {
+        let directory = self.0.meter.facts.data_directory.clone();
+        let history = spawn_blocking(move || History::load(&directory)).await.unwrap_or_default();
+        let of_health = Tracker::resume(false, &history.findings);
+        let of_doctor = Tracker::resume(true, &history.findings);
+        *self.0.watch.history() = history;
+        tokio::join!(
+            self.watch_health(of_health),
+            self.watch_diagnoses(of_doctor),
+            self.send_heartbeats(),
+            self.0.watch.notifications.deliver(&self.0.node),
+        );
+    }
+
+    /// The response without its header.
+    pub(in super::super) async fn history(
+        &self,
+        seconds: u32,
+    ) -> Result<pb::HistoryResponse, Failure> {
+        let own = self.0.own_history(seconds);
+        let asking = Asking { arguments: &seconds.to_be_bytes(), timeout: DOCTOR_REPORT_TIMEOUT };
+        // Older releases do not know the question.
+        let parts = match self.0.node.status().cluster_version {
+            ..5 => vec![(String::new(), Some(own))],
+            _ => self.0.collect(own, asking).await?,
+        };
+        let silent = parts.iter().filter(|(_, part)| part.is_none()).map(|(name, _)| name.clone());
+        let silent = silent.collect();
+        let merged = History::merge(parts.into_iter().filter_map(|(_, part)| part));
+        Ok(pb::HistoryResponse { silent, ..merged.response() })
+    }
+
+    fn is_watcher(&self) -> bool {
+        let own = self.0.peers.store().0;
+        let members = self.0.node.overview().unwrap_or_default().members;
+        !members.iter().any(|it| it.member.id < own && it.is_connected && it.can_report)
+    }
+
+    /// Without the outside addresses while a restored cluster has not been confirmed as the live one.
+    fn settings(&self) -> Settings {
+        let meta = self.0.node.in_group(GroupId::META).reader_now();
+        let waits = meta.is_ok_and(|meta| Inherited::OutsideAddresses.waits(&meta) != Ok(false));
+        let mut settings = local_settings(&self.0.node).unwrap_or_default();
+        settings.0.retain(|name, _| !(waits && [ALERT_WEBHOOK, HEARTBEAT_URL].contains(&&**name)));
+        settings
+    }
+
+    async fn watch_health(&self, mut tracker: Tracker) {
+        let mut webhook = self.settings().get(ALERT_WEBHOOK).map(str::to_owned);
+        loop {
+            let seconds = self.settings().get(ALERT_AFTER_SECONDS).and_then(|it| it.parse().ok());
+            let lasting = Duration::from_secs(seconds.unwrap_or(ALERT_AFTER_SECONDS_DEFAULT));
+            sleep(WATCH_INTERVAL.min(lasting / 2)).await;
+            let is_watcher = self.is_watcher();
+            let newest = self.settings().get(ALERT_WEBHOOK).map(str::to_owned);
+            if std::mem::replace(&mut webhook, newest) != webhook && is_watcher {
+                self.greet();
+            }
+            if !is_watcher && tracker.open().next().is_none() {
+                // It forgets what has not lasted yet.
+                tracker = Tracker::resume(false, &[]);
+                continue;
+            }
+            let Ok(health) = self.health(false).await else { continue };
+            let present = health.findings.iter().map(|it| (it.subject.clone(), it.message()));
+            let lasting_ms = is_watcher.then_some(lasting.as_millis() as u64);
+            self.announce(tracker.observe(now_milliseconds(), present.collect(), lasting_ms)).await;
+        }
+    }
+
+    /// A finding lasts if two diagnoses in a row have it.
+    async fn watch_diagnoses(&self, mut tracker: Tracker) {
+        let step = SAMPLE_INTERVAL.as_secs();
+        let started = Instant::now();
+        loop {
+            let now_seconds = now_milliseconds() / 1000;
+            let end_seconds = (now_seconds / step + 1) * step;
+            sleep(Duration::from_secs(end_seconds - now_seconds + TRAFFIC_DELAY_SECONDS)).await;
+            let is_watcher = self.is_watcher();
+            if !is_watcher && tracker.open().next().is_none() {
+                tracker = Tracker::resume(true, &[]);
+                continue;
+            }
+            let Ok(health) = self.health(false).await else { continue };
+            self.take_sample(end_seconds, &health).await;
+            // A member that has just started is busy with that.
+            if started.elapsed() < SAMPLE_INTERVAL {
+                continue;
+            }
+            let Ok(diagnosis) = self.diagnose(DIAGNOSIS_SECONDS_DEFAULT, 0).await else { continue };
+            let present = only_of_doctor(diagnosis);
+            self.announce(tracker.observe(now_milliseconds(), present, is_watcher.then_some(1)))
+                .await;
+        }
+    }
+
+    async fn take_sample(&self, end_seconds: u64, health: &Health) {
+        let Ok(traffic) = self.traffic().await else { return };
+        let machines: Vec<_> = health.observation.reports().map(|(_, it)| it.machine).collect();
+        let sample = history::sample(end_seconds, &traffic.protocols, &machines);
+        self.0.watch.history().samples.push(sample);
+        self.save_history().await;
+    }
+
+    async fn announce(&self, changes: Vec<pb::PastFinding>) {
+        if changes.is_empty() {
+            return;
+        }
+        for change in changes {
+            self.notify(|sender| notifications::of_finding(sender, &change));
+            self.0.watch.history().note(change);
+        }
+        self.save_history().await;
+    }
+
+    /// Tells a new webhook what is wrong already.
+    fn greet(&self) {
+        self.notify(notifications::greeting);
+        let recorded = self.0.watch.history().findings.clone();
+        for open in recorded.iter().filter(|it| it.ended_milliseconds == 0) {
+            self.notify(|sender| notifications::of_finding(sender, open));
+        }
+    }
+
+    fn notify(&self, text: impl FnOnce(&str) -> String) {
+        let settings = self.settings();
+        if settings.get(ALERT_WEBHOOK).is_none() {
+            return;
+        }
+        let identity = self.0.node.identity();
+        let own = self.0.node.members().into_iter().find(|it| it.id == identity.member_id);
+        let id = format!("{:x}", identity.cluster_id);
+        let cluster = settings.get("service-name").unwrap_or(&id);
+        let member = own.map(|it| it.name).unwrap_or_default();
+        self.0.watch.notifications.add(text(&format!("Cluster {cluster}, as seen by {member}.")));
+    }
+
+    async fn save_history(&self) {
+        let _saving = self.0.watch.saving.lock().await;
+        self.0.watch.history().prune(now_milliseconds());
+        let history = self.0.watch.history().clone();
+        let directory = self.0.meter.facts.data_directory.clone();
+        if let Ok(Err(error)) = spawn_blocking(move || history.save(&directory)).await {
+            // Health reports a full or failing disk.
+            debug!("cannot save the history: {error}");
+        }
+    }
+
+    /// A heartbeat says that a majority has just confirmed a read.
+    async fn send_heartbeats(&self) {
+        let problems = &self.0.node.environment().problems;
+        let mut sent_at: Option<Instant> = None;
+        loop {
+            sleep(WATCH_INTERVAL / 3).await;
+            let settings = self.settings();
+            let Some(url) = settings.get(HEARTBEAT_URL).filter(|_| self.is_watcher()) else {
+                problems.clear(HEARTBEAT_FAILING, "");
+                continue;
+            };
+            if sent_at.is_some_and(|at| at.elapsed() < HEARTBEAT_INTERVAL)
+                || self.0.node.linearize().await.is_err()
+            {
+                continue;
+            }
+            sent_at = Some(Instant::now());
+            match outside::call(url, None).await {
+                Ok(()) => problems.clear(HEARTBEAT_FAILING, ""),
+                Err(cause) => problems.raise(MemberProblem {
+                    kind: HEARTBEAT_FAILING,
+                    text: format!("It cannot call the URL for heartbeats: {cause}."),
+                    remedy: "Check the receiver, and that the members may connect to it. \
+                             `synod config set heartbeat-url` corrects the URL.",
+                    ..MemberProblem::default()
+                }),
+            }
+        }
+    }
+}
+
+/// The warnings that health does not have, each with a subject. The member where a client shows most may change.
+fn only_of_doctor(diagnosis: pb::DiagnoseResponse) -> Vec<(String, pb::Finding)> {
+    let pb::DiagnoseResponse { findings, kinds_of_health, .. } = diagnosis;
+    let with_subject = |finding: pb::Finding| {
+        let key = String::from_utf8_lossy(finding.key.as_deref().unwrap_or_default());
+        let names = [&*finding.object, &key, &finding.client, &finding.member];
+        let subject =
+            names.into_iter().find(|name| !name.is_empty()).unwrap_or_default().to_owned();
+        (subject, finding)
+    };
+    let own =
+        findings.into_iter().filter(|it| !it.is_advice && !kinds_of_health.contains(&it.kind));
+    own.map(with_subject).collect()
+}

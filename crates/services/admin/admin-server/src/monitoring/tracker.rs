@@ -1,0 +1,134 @@
+//! Decides which findings have lasted long enough to be announced, and when they have ended. Sans-IO.
+
+use crate::limits::OPEN_FINDINGS_MAX;
+use std::collections::BTreeMap;
+use synod_api::synod::monitoring::v1::{Finding, PastFinding};
+
+/// A finding ends once so many observations in a row lack it, so that one which flickers is announced once.
+const ABSENCES_MIN: u32 = 2;
+
+/// The kind and the subject of a finding.
+type Key = (String, String);
+
+#[derive(Debug)]
+struct Tracked {
+    finding: PastFinding,
+    has_lasted: bool,
+    absences: u32,
+}
+
+/// Follows either the findings of health, or those that only a diagnosis shows.
+#[derive(Debug)]
+pub(super) struct Tracker {
+    is_of_doctor: bool,
+    tracked: BTreeMap<Key, Tracked>,
+}
+
+pub(super) fn key_of(past: &PastFinding) -> Key {
+    (past.finding.as_ref().map(|it| it.kind.clone()).unwrap_or_default(), past.subject.clone())
+}
+
+impl Tracker {
+    /// Goes on with those of its findings that `recorded` has as open.
+    pub(super) fn resume(is_of_doctor: bool, recorded: &[PastFinding]) -> Self {
+        let is_open =
+            |it: &&PastFinding| it.ended_milliseconds == 0 && it.is_of_doctor == is_of_doctor;
+        let tracked = |it: &PastFinding| {
+            (key_of(it), Tracked { finding: it.clone(), has_lasted: true, absences: 0 })
+        };
+        Self { is_of_doctor, tracked: recorded.iter().filter(is_open).map(tracked).collect() }
+    }
+
+    /// The findings that have lasted, and have not ended.
+    pub(super) fn open(&self) -> impl Iterator<Item = &PastFinding> {
+        self.tracked.values().filter(|it| it.has_lasted).map(|it| &it.finding)
+    }
+
+    /// Takes the present findings with their subjects. Returns those that have now lasted for `lasting_ms`, and those that have
+    /// ended. Without `lasting_ms`, another member announces new ones.
+    pub(super) fn observe(
+        &mut self,
+        now_ms: u64,
+        present: Vec<(String, Finding)>,
+        lasting_ms: Option<u64>,
+    ) -> Vec<PastFinding> {
+        self.tracked.values_mut().for_each(|it| it.absences += 1);
+        for (subject, finding) in present {
+            self.note(now_ms, subject, finding);
+        }
+        let mut changes = Vec::new();
+        self.tracked.retain(|_, it| {
+            if it.has_lasted && it.absences >= ABSENCES_MIN {
+                changes.push(PastFinding { ended_milliseconds: now_ms, ..it.finding.clone() });
+                return false;
+            }
+            let age_ms = now_ms.saturating_sub(it.finding.began_milliseconds);
+            if !it.has_lasted && it.absences == 0 && lasting_ms.is_some_and(|least| age_ms >= least)
+            {
+                it.has_lasted = true;
+                changes.push(it.finding.clone());
+            }
+            it.has_lasted || (it.absences < ABSENCES_MIN && lasting_ms.is_some())
+        });
+        changes
+    }
+
+    fn note(&mut self, now_ms: u64, subject: String, finding: Finding) {
+        let new = PastFinding {
+            finding: Some(finding),
+            subject,
+            began_milliseconds: now_ms,
+            ended_milliseconds: 0,
+            is_of_doctor: self.is_of_doctor,
+        };
+        let has_room = self.tracked.len() < OPEN_FINDINGS_MAX;
+        match self.tracked.get_mut(&key_of(&new)) {
+            Some(known) if known.has_lasted => known.absences = 0,
+            Some(known) => {
+                known.absences = 0;
+                known.finding.finding = new.finding;
+            }
+            None if has_room => {
+                self.tracked
+                    .insert(key_of(&new), Tracked { finding: new, has_lasted: false, absences: 0 });
+            }
+            None => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// One observation a second, which has the finding where `presence` has `x`. Returns `+` for its beginning, and `-` for its end.
+    fn changes(tracker: &mut Tracker, presence: &str, lasting_ms: Option<u64>) -> String {
+        let observe = |(second, mark): (u64, char)| {
+            let present = (mark == 'x').then(|| ("n1".to_owned(), Finding::default()));
+            match tracker.observe(second * 1000, Vec::from_iter(present), lasting_ms).as_slice() {
+                [] => '.',
+                [change] if change.ended_milliseconds == 0 => '+',
+                _ => '-',
+            }
+        };
+        (1..).zip(presence.chars()).map(observe).collect()
+    }
+
+    #[test]
+    fn only_a_finding_that_lasts_is_announced_and_only_once() {
+        let fresh = |presence| changes(&mut Tracker::resume(false, &[]), presence, Some(3000));
+        assert_eq!(fresh("xxx..xxx.."), "..........");
+        assert_eq!(fresh("xxxxx.xx..x"), "...+.....-.");
+        assert_eq!(fresh("x.x.x.x"), "....+..");
+    }
+
+    #[test]
+    fn a_member_ends_what_it_has_announced_also_after_a_restart_or_beside_another_watcher() {
+        let mut tracker = Tracker::resume(false, &[]);
+        assert_eq!(changes(&mut tracker, "xxxx", None), "....");
+        assert_eq!(changes(&mut tracker, "xx", Some(1000)), ".+");
+        let recorded: Vec<_> = tracker.open().cloned().collect();
+        assert_eq!(Tracker::resume(true, &recorded).open().count(), 0);
+        assert_eq!(changes(&mut Tracker::resume(false, &recorded), "xx...", None), "...-.");
+    }
+}

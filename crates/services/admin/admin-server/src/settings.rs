@@ -1,0 +1,230 @@
+//! Synod's own Settings service: the settings that all members share.
+//!
+//! Most are flags of `synod start`, which the node's program knows and checks. Those that this crate follows while it runs are here.
+//!
+//! # Invariants
+//! No response, error or line of the audit log has the value of a secret.
+
+use crate::limits::{ALERT_AFTER_SECONDS_DEFAULT, SETTING_BYTES_MAX};
+use crate::monitoring::{Monitor, parse_outside_url};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use synod_access::{Access, AuditResult, Decision, Failure, FirstState};
+use synod_api::synod::cluster::v1 as pb;
+use synod_catalog::Settings;
+use synod_consensus::GroupId;
+use synod_frontend::grpc::status;
+use synod_mvcc::{ReadError, Reader};
+use synod_service::errors::{failure, not_here};
+use synod_service::{Call, ServiceBase, header};
+use tonic::{Code, Request, Response, Status};
+
+pub(crate) const ALERT_WEBHOOK: &str = "alert-webhook";
+pub(crate) const ALERT_AFTER_SECONDS: &str = "alert-after-seconds";
+pub(crate) const HEARTBEAT_URL: &str = "heartbeat-url";
+pub(crate) const PROBE_PORTS: &str = "probe-ports";
+
+/// The settings whose hosts the CA for clients must permit.
+const CERTIFIED: [&str; 2] = ["cert-hosts", "service-name"];
+
+/// The cluster version that brings settings. An older release would ignore them.
+const CLUSTER_VERSION: u32 = 5;
+
+/// What the node's program knows of settings. The service finds it among the extensions of its frontend.
+#[derive(Clone, Debug)]
+pub struct SettingRules {
+    /// All settings, without values.
+    pub known: Arc<[pb::Setting]>,
+    /// Says what is wrong with a name, if anything is.
+    pub check_name: fn(&str) -> Result<(), String>,
+    /// Says why no node could start with these flags, if that is so.
+    pub check_flags: fn(&Settings) -> Result<(), String>,
+}
+
+/// The settings that need no restart.
+#[must_use]
+pub fn live_settings() -> Vec<pb::Setting> {
+    let setting = |name: &str, default: &str, description: &str| pb::Setting {
+        name: name.to_owned(),
+        default_value: default.to_owned(),
+        description: description.to_owned(),
+        is_secret: [ALERT_WEBHOOK, HEARTBEAT_URL].contains(&name),
+        ..pb::Setting::default()
+    };
+    vec![
+        setting(
+            ALERT_AFTER_SECONDS,
+            &ALERT_AFTER_SECONDS_DEFAULT.to_string(),
+            "How long a finding must last before the webhook and the history get it",
+        ),
+        setting(ALERT_WEBHOOK, "", "URL that gets each lasting finding and its end"),
+        setting(HEARTBEAT_URL, "", "URL that is called each minute while there is a majority"),
+        setting(PROBE_PORTS, "true", "Whether members try each other's ports for clients"),
+    ]
+}
+
+/// Checks a value for one of [`live_settings`].
+///
+/// # Errors
+/// What is wrong with it. The text does not quote it.
+pub fn check_live_setting(name: &str, value: &str) -> Result<(), String> {
+    let expected = match name {
+        ALERT_WEBHOOK | HEARTBEAT_URL => return parse_outside_url(value).map(drop),
+        ALERT_AFTER_SECONDS if !matches!(value.parse::<u32>(), Ok(1..=86_400)) => {
+            "a number from 1 to 86400"
+        }
+        PROBE_PORTS if value.parse::<bool>().is_err() => "true or false",
+        _ => return Ok(()),
+    };
+    Err(format!("write {expected}"))
+}
+
+/// The settings that are no secrets, by this member's replica of group 0.
+pub(crate) fn shared_settings(node: &Access) -> Result<Settings, Failure> {
+    Settings::read(&node.in_group(GroupId::META).reader_now()?).map_err(unreadable)
+}
+
+/// The same with the secret ones.
+pub(crate) fn local_settings(node: &Access) -> Result<Settings, Failure> {
+    let meta = node.in_group(GroupId::META).reader_now()?;
+    let mut settings = shared_settings(node)?;
+    settings.0.extend(Settings::read_secrets(&meta).map_err(unreadable)?.0);
+    Ok(settings)
+}
+
+fn unreadable(error: ReadError) -> Failure {
+    Failure::Fatal(error.to_string())
+}
+
+/// The service. The port of a team has only its base.
+pub(crate) struct SettingCalls {
+    pub(crate) base: ServiceBase,
+    pub(crate) rules: Option<SettingRules>,
+    pub(crate) monitor: Option<Monitor>,
+    pub(crate) setup: Option<synod_setup::Setup>,
+}
+
+impl SettingCalls {
+    fn rules(&self) -> Result<&SettingRules, Status> {
+        self.rules.as_ref().ok_or_else(not_here)
+    }
+
+    async fn describe_all(&self, call: &Call) -> Result<Vec<pb::Setting>, Status> {
+        let values = local_settings(&call.access.as_node()).map_err(failure)?;
+        let monitor = self.monitor.as_ref().ok_or_else(not_here)?;
+        let mut overrides: BTreeMap<_, _> = monitor.own_flags().await.map_err(failure)?;
+        let describe = |known: &pb::Setting| {
+            let shown = |value: &str| if known.is_secret { String::new() } else { value.into() };
+            pb::Setting {
+                value: values.get(&known.name).map(shown),
+                overrides: overrides.remove(&known.name).unwrap_or_default(),
+                ..known.clone()
+            }
+        };
+        Ok(self.rules()?.known.iter().map(describe).collect())
+    }
+
+    async fn carry_out(&self, call: &Call, name: &str, value: Option<&str>) -> Result<(), Status> {
+        let rules = self.rules()?;
+        (rules.check_name)(name).map_err(|why| invalid(&why))?;
+        let known = rules.known.iter().find(|it| it.name == name).expect("the name was checked");
+        if call.access.status().cluster_version < CLUSTER_VERSION {
+            let text = "synod: settings need cluster version 5: run `synod cluster upgrade` once all members run this release";
+            return Err(status(Code::FailedPrecondition, text, true));
+        }
+        let refusal = |why: String| invalid(&format!("{name} stays as it is: {why}"));
+        if let Some(value) = value {
+            check_form(value).and_then(|()| check_live_setting(name, value)).map_err(refusal)?;
+            self.check_certified(name, value).await?.map_err(refusal)?;
+        }
+        let decide = |meta: &Reader| {
+            let mut settings = Settings::read(meta).map_err(unreadable)?;
+            match value {
+                Some(value) => settings.0.insert(name.to_owned(), value.to_owned()),
+                None => settings.0.remove(name),
+            };
+            let checked = if known.needs_restart { (rules.check_flags)(&settings) } else { Ok(()) };
+            let change = Settings::change(name, value, known.is_secret, meta.revision());
+            Ok(match checked {
+                Ok(()) => Decision::Propose(change, Ok(())),
+                refused => Decision::Done(refused),
+            })
+        };
+        let meta = call.access.as_node().in_group(GroupId::META);
+        meta.update(&[], FirstState::Confirmed, decide).await.map_err(failure)?.map_err(refusal)
+    }
+
+    /// The inner error says why no certificate can have one of the hosts.
+    async fn check_certified(&self, name: &str, hosts: &str) -> Result<Result<(), String>, Status> {
+        let Some(setup) = &self.setup else {
+            let own = "this cluster has no built-in CA: add the hosts to your own certificates";
+            return Ok(if name == CERTIFIED[0] { Err(own.to_owned()) } else { Ok(()) });
+        };
+        if !CERTIFIED.contains(&name) {
+            return Ok(Ok(()));
+        }
+        let record = setup.status().await.map_err(crate::setup::status_of)?.record;
+        let check = |host: &str| match record.constraints_against(host) {
+            None => Ok(()),
+            Some(names) => Err(format!(
+                "the cluster's CA may not sign for {host}, only for {names}. Permit it with \
+                 `synod ca rotate --names`, and finish the rotation"
+            )),
+        };
+        Ok(hosts.split(',').map(str::trim).filter(|host| !host.is_empty()).try_for_each(check))
+    }
+}
+
+#[tonic::async_trait]
+impl pb::settings_server::Settings for SettingCalls {
+    async fn list(
+        &self,
+        request: Request<pb::ListSettingsRequest>,
+    ) -> Result<Response<pb::ListSettingsResponse>, Status> {
+        let (call, pb::ListSettingsRequest {}) = self.base.admit(request)?;
+        call.require_known_root().await?;
+        // Without a majority, the member shows what it knows.
+        let _ = call.access.as_node().in_group(GroupId::META).linearize().await;
+        let settings = self.describe_all(&call).await?;
+        let header = Some(header::without_revision(&call));
+        Ok(Response::new(pb::ListSettingsResponse { header, settings }))
+    }
+
+    async fn change(
+        &self,
+        request: Request<pb::ChangeSettingRequest>,
+    ) -> Result<Response<pb::ChangeSettingResponse>, Status> {
+        let (call, pb::ChangeSettingRequest { name, value }) = self.base.admit(request)?;
+        let known = self.rules.iter().flat_map(|it| &*it.known).find(|it| it.name == name);
+        let audited = call.access.about(audited_change(known, value.as_deref()));
+        audited.require_root().await.map_err(failure)?;
+        let changed = self.carry_out(&call, &name, value.as_deref()).await;
+        let failed = |error: &Status| AuditResult::Failed(error.message().to_owned());
+        audited.log_change(changed.as_ref().err().map_or(AuditResult::Done, failed)).await;
+        changed?;
+        let setting = self.describe_all(&call).await?.into_iter().find(|it| it.name == name);
+        let header = Some(header::without_revision(&call));
+        Ok(Response::new(pb::ChangeSettingResponse { header, setting }))
+    }
+}
+
+/// An unknown name may be a mistyped one of a secret, or the secret itself.
+fn audited_change(known: Option<&pb::Setting>, value: Option<&str>) -> String {
+    let Some(pb::Setting { name, is_secret, .. }) = known else { return String::new() };
+    match value {
+        None => format!("name={name} unset"),
+        Some(value) if *is_secret || check_form(value).is_err() => format!("name={name}"),
+        Some(value) => format!("name={name} value={value}"),
+    }
+}
+
+fn check_form(value: &str) -> Result<(), String> {
+    if value.len() > SETTING_BYTES_MAX || value.contains(char::is_control) {
+        return Err(format!("a value has at most {SETTING_BYTES_MAX} bytes, in one line"));
+    }
+    Ok(())
+}
+
+fn invalid(text: &str) -> Status {
+    status(Code::InvalidArgument, &format!("synod: {text}"), true)
+}
