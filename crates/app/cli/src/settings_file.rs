@@ -66,12 +66,20 @@ pub fn check_key(key: &str, known: &[&str]) -> Result<(), String> {
     if known.contains(&key) {
         return Ok(());
     }
-    let typed = key.to_lowercase();
-    let rated = known.iter().map(|it| (strsim::normalized_damerau_levenshtein(&typed, it), it));
-    Err(match rated.max_by(|one, other| one.0.total_cmp(&other.0)) {
-        Some((SIMILARITY_MIN.., best)) => format!("unknown key `{key}`: did you mean `{best}`?"),
-        _ => format!("unknown key `{key}`: the keys are the names of the flags that --help lists"),
+    Err(match most_similar(key, known) {
+        Some(best) => format!("unknown key `{key}`: did you mean `{best}`?"),
+        None => {
+            format!("unknown key `{key}`: the keys are the names of the flags that --help lists")
+        }
     })
+}
+
+/// Returns the known key that somebody has probably meant.
+pub fn most_similar<'a>(key: &str, known: &[&'a str]) -> Option<&'a str> {
+    let typed = key.to_lowercase();
+    let rated = known.iter().map(|it| (strsim::normalized_damerau_levenshtein(&typed, it), *it));
+    let (similarity, best) = rated.max_by(|one, other| one.0.total_cmp(&other.0))?;
+    (similarity >= SIMILARITY_MIN).then_some(best)
 }
 
 /// Returns the line that gives a key this value.

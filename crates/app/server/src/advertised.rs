@@ -26,13 +26,13 @@ pub(crate) fn protocol_ports(plan: &Plan, client: &[String], protocols: &[Bound]
             url: reachable(url, &client).to_string(),
         }));
     }
-    ProtocolPorts(ports)
+    ProtocolPorts { ports, service_name: plan.service_name.clone() }
 }
 
 /// Where Kafka's clients reach this node. One that other machines reach comes first.
 pub(crate) fn kafka_addresses(ports: &ProtocolPorts) -> Vec<Address> {
     let urls: Vec<String> =
-        ports.0.iter().filter(|it| it.protocol == KAFKA).map(|it| it.url.clone()).collect();
+        ports.ports.iter().filter(|it| it.protocol == KAFKA).map(|it| it.url.clone()).collect();
     let mut urls = parsed(&urls);
     urls.sort_by_key(HostPort::is_loopback);
     let address = |url: HostPort| Address {

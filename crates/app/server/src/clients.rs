@@ -8,14 +8,16 @@ use crate::key_spaces::{KeySpaceOptions, serve_key_spaces};
 use crate::logins::log_state;
 use crate::notify::{notify_ready, print_state};
 use crate::plan::Plan;
+use crate::restart::Restart;
 use crate::root_password::RootPassword;
 use crate::root_reset::serve_resets;
 use crate::services::NodeParts;
-use crate::{client_port, root_password};
+use crate::{client_port, follow_settings, root_password, settings};
+use futures::future::OptionFuture;
 use std::sync::Arc;
 use std::time::Duration;
-use synod_access::{AccessControl, Backend, Context, Failure};
-use synod_admin_server::{Monitor, NodeFacts, ProtocolPorts};
+use synod_access::{Access, AccessControl, Backend, Context, Failure};
+use synod_admin_server::{Monitor, NodeFacts, ProtocolPorts, Restarter};
 use synod_backup_server::ScheduledBackups;
 use synod_cli::signals::StopRequests;
 use synod_commit_server::Participants;
@@ -152,6 +154,11 @@ pub(crate) async fn serve_clients(
     frontend.extensions.insert(monitor);
     frontend.extensions.insert(ports.advertised);
     frontend.extensions.insert(SITE);
+    frontend.extensions.insert(settings::rules());
+    let meta = frontend.as_node().in_group(GroupId::META);
+    let directory = plan.data_directory.clone();
+    tasks.spawn(follow_settings::follow(meta.clone(), directory, plan.applied.clone()));
+    frontend.extensions.insert(restarter(plan, meta));
     for port in ports.metrics {
         let frontend = Frontend { closing: never_closing.clone().into(), ..frontend.clone() };
         probes.spawn(never_fails(synod_etcd_server::pages(frontend, &plan.limits).serve(port)));
@@ -183,7 +190,16 @@ pub(crate) async fn serve_clients(
                 servers.spawn(async { served.await.map_err(|failure| failure.to_string()) });
             }
             tasks.spawn(announce_ready(node.clone(), ports.client_urls, ports.peer_urls));
-            next_stop(node, requests, &mut servers, &mut probes).await
+            tokio::select! {
+                reason = next_stop(node, requests, &mut servers, &mut probes) => {
+                    plan.restart.iter().for_each(Restart::cancel);
+                    reason
+                }
+                Some(()) = OptionFuture::from(plan.restart.as_ref().map(Restart::requested)) => {
+                    info!("restarting, as an administrator has asked");
+                    StopReason::Requested
+                }
+            }
         }
     };
     if reason != StopReason::Requested {
@@ -192,9 +208,31 @@ pub(crate) async fn serve_clients(
     }
     tokio::select! {
         () = wind_down(node, &reason, &closer, &mut servers) => {}
-        () = requests.next_signal() => warn!("second signal: not waiting for clients any longer"),
+        () = requests.next_signal() => {
+            warn!("second signal: not waiting for clients any longer");
+            plan.restart.iter().for_each(Restart::cancel);
+        }
     }
     Ok(reason)
+}
+
+/// Carries out the request for a restart.
+fn restarter(plan: &Plan, meta: Access) -> Restarter {
+    let has_fixed_ports =
+        plan.listen_client.iter().chain(&plan.listen_peer).all(|url| url.port != 0);
+    let restart = plan.restart.clone().filter(|_| has_fixed_ports);
+    let directory = plan.data_directory.clone();
+    Restarter(Arc::new(move || {
+        let (restart, meta, directory) = (restart.clone(), meta.clone(), directory.clone());
+        Box::pin(async move {
+            let restart = restart.ok_or("it listens on port 0, so it would get other addresses")?;
+            // A setting may have changed a moment ago.
+            follow_settings::save(&meta, &directory).await?;
+            let release = restart.check().await?;
+            restart.request();
+            Ok(release)
+        })
+    }))
 }
 
 /// Hands over the leadership before the ports close, so that clients that lose their connection find the new leaders at once.

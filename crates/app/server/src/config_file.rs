@@ -68,15 +68,15 @@ pub fn check_setting(key: &str, value: &str) -> Result<(), String> {
     argument(&command, key, value.into()).map(drop)
 }
 
-fn command() -> Command {
+pub(crate) fn command() -> Command {
     StartFlags::augment_args(Command::new("synod start").no_binary_name(true))
 }
 
-fn keys(command: &Command) -> Vec<&str> {
-    command.get_arguments().filter_map(Arg::get_long).collect()
+pub(crate) fn keys(command: &Command) -> Vec<&str> {
+    command.get_arguments().filter_map(Arg::get_long).filter(|key| *key != "check-only").collect()
 }
 
-fn flag_of<'a>(command: &'a Command, key: &str) -> &'a Arg {
+pub(crate) fn flag_of<'a>(command: &'a Command, key: &str) -> &'a Arg {
     command.get_arguments().find(|it| it.get_long() == Some(key)).expect("the key was checked")
 }
 
@@ -106,7 +106,11 @@ fn arguments(
 }
 
 /// Returns a setting as a checked argument; `None` for a switch that is off, and for an empty list.
-fn argument(command: &Command, key: &str, value: OsString) -> Result<Option<OsString>, String> {
+pub(crate) fn argument(
+    command: &Command,
+    key: &str,
+    value: OsString,
+) -> Result<Option<OsString>, String> {
     let flag = flag_of(command, key);
     let mut argument = OsString::from(format!("--{key}"));
     match (flag.get_action().takes_values(), value.to_str()) {
@@ -123,7 +127,7 @@ fn argument(command: &Command, key: &str, value: OsString) -> Result<Option<OsSt
 }
 
 /// The first paragraph of clap's message, in one line.
-fn summary(error: &clap::Error) -> String {
+pub(crate) fn summary(error: &clap::Error) -> String {
     let text = synod_cli::usage::message(error);
     let lines = text.trim_start_matches("error: ").lines().take_while(|line| !line.is_empty());
     lines.map(str::trim).collect::<Vec<_>>().join(" ")

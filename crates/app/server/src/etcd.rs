@@ -13,7 +13,7 @@ mod settings;
 
 use crate::directory::node_in;
 use crate::flags::StartFlags;
-use clap::{Args, Parser};
+use clap::{ArgMatches, Args, CommandFactory, FromArgMatches, Parser};
 use settings::{Setting, Translated};
 use std::ffi::OsString;
 use std::io::Write;
@@ -62,10 +62,16 @@ pub fn run(arguments: Vec<String>) -> ExitCode {
     if translated.arguments.iter().any(|argument| argument == "--version") {
         return print_version();
     }
-    let mut flags = parse(&translated).unwrap_or_else(|error| synod_cli::usage::exit(&error));
+    let own = matches(&translated, &[]).unwrap_or_else(|error| synod_cli::usage::exit(&error));
+    let flags = parse(&translated).unwrap_or_else(|error| synod_cli::usage::exit(&error));
     if !translated.refusals.is_empty() {
         return fail(Exit::Usage, &translated.refusals.join("\nerror: "));
     }
+    let with = |more: &[OsString]| flags_of(&matches(&translated, more)?);
+    let mut flags = match crate::settings::complete((flags, &own), with) {
+        Ok(flags) => flags,
+        Err(text) => return fail(Exit::Disk, &text),
+    };
     flags.objections = translated.objections;
     crate::run(flags, &translated.warnings)
 }
@@ -158,8 +164,16 @@ fn directory_with_data(translated: &Translated) -> Option<PathBuf> {
 }
 
 fn parse(translated: &Translated) -> Result<StartFlags, clap::Error> {
+    flags_of(&matches(translated, &[])?)
+}
+
+fn matches(translated: &Translated, more: &[OsString]) -> Result<ArgMatches, clap::Error> {
     let line = std::iter::once("etcd").chain(translated.arguments.iter().map(String::as_str));
-    let mut flags = EtcdLine::try_parse_from(line)?.flags;
+    EtcdLine::command().try_get_matches_from(line.map(OsString::from).chain(more.iter().cloned()))
+}
+
+fn flags_of(matches: &ArgMatches) -> Result<StartFlags, clap::Error> {
+    let mut flags = EtcdLine::from_arg_matches(matches)?.flags;
     flags.data_dir.get_or_insert_with(|| format!("{}.etcd", flags.name).into());
     Ok(flags)
 }

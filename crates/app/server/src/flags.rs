@@ -5,9 +5,11 @@ use crate::files::FilesFlags;
 use crate::logins::LoginFlags;
 use crate::protocols::ProtocolFlags;
 use crate::sagas::SagaFlags;
+use crate::settings_file::Applied;
 use crate::tls::TlsFlags;
 use crate::tuning::TuningFlags;
 use clap::{Args, ValueEnum};
+use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 use synod_balance::Policy;
@@ -20,6 +22,7 @@ use synod_memory::BUDGET_BYTES_MIN;
 use synod_node::{CAPACITY_MAX, ZONE_BYTES_MAX};
 use synod_pacer::limits::SHARE_PERCENT_MIN_DEFAULT;
 use synod_service::limits::{REQUEST_BYTES_MAX, TXN_OPERATIONS_MAX};
+use synod_setup::Subtree;
 
 /// Notes for the help of `synod start`.
 pub const HELP: &str = EXIT_CODES;
@@ -71,6 +74,11 @@ pub struct StartFlags {
     /// URLs to advertise to clients [default: --listen-client-urls]
     #[arg(long, value_delimiter = ',', value_name = "URLS")]
     pub(crate) advertise_client_urls: Vec<String>,
+
+    /// Host name that leads clients to any member, by DNS or a load balancer. Certificates of the
+    /// built-in CA have it, and `synod user add-app` gives it to clients that take one address
+    #[arg(long, value_name = "HOST", value_parser = parse_host)]
+    pub(crate) service_name: Option<String>,
 
     /// URLs to listen on for other nodes
     #[arg(
@@ -157,6 +165,11 @@ pub struct StartFlags {
     /// upgrade`. Older releases can then no longer take part
     #[arg(long)]
     pub(crate) auto_upgrade: bool,
+
+    /// Take the defaults of clusters that began with this cluster version, also those that delete or
+    /// refuse more than the cluster's own
+    #[arg(long, value_name = "VERSION", value_parser = clap::value_parser!(u32).range(4..=5))]
+    pub(crate) adopt_defaults: Option<u32>,
 
     /// Create a cluster for tests, whose time `synod cluster clock step` can move ahead, and keep the
     /// log and caches small. Pass it to every node. A cluster that exists never becomes one
@@ -267,10 +280,32 @@ pub struct StartFlags {
     #[arg(long, hide = true)]
     pub(crate) exit_with_stdin: bool,
 
+    /// Only check the flags, and print the release
+    #[arg(long, hide = true)]
+    pub(crate) check_only: bool,
+
+    /// What the flags have taken from the cluster's settings
+    #[arg(skip)]
+    pub(crate) applied: Applied,
+
     /// Settings of etcd that Synod cannot carry out. Only a node that already has data starts
     /// nevertheless
     #[arg(skip)]
     pub(crate) objections: Vec<String>,
+}
+
+impl StartFlags {
+    pub(crate) fn data_directory(&self) -> PathBuf {
+        self.data_dir.clone().unwrap_or_else(|| format!("{}.synod", self.name).into())
+    }
+}
+
+fn parse_host(text: &str) -> Result<String, &'static str> {
+    match (text.parse::<IpAddr>(), text.parse()) {
+        (Ok(address), _) if !address.is_unspecified() => Ok(address.to_string()),
+        (_, Ok(Subtree::Domain(name))) if name.eq_ignore_ascii_case(text) => Ok(name),
+        _ => Err("write one host name or address, without scheme and port"),
+    }
 }
 
 fn parse_memory(text: &str) -> Result<u64, String> {

@@ -20,7 +20,9 @@ mod listen;
 mod notify;
 mod open_files;
 pub mod process;
+mod restart;
 pub mod services;
+mod settings_file;
 mod threads;
 
 // 2. The flags and settings of single parts.
@@ -42,6 +44,7 @@ mod zookeeper;
 pub mod config_file;
 mod flags;
 mod plan;
+pub mod settings;
 
 // 4. The parts of a node, each started by the plan.
 mod advertised;
@@ -49,6 +52,7 @@ mod bound;
 mod builtin_ca;
 mod compute;
 mod directory;
+mod follow_settings;
 mod key_spaces;
 mod node_config;
 mod node_facts;
@@ -70,6 +74,7 @@ pub use files::read_master_keys;
 pub use flags::{HELP, StartFlags};
 pub use plan::{Plan, check_name};
 
+use restart::Restart;
 use services::{SERVICES, ServiceEntry};
 use std::process::ExitCode;
 use synod_cli::exit::{Exit, fail};
@@ -87,6 +92,7 @@ pub fn run(flags: StartFlags, warnings: &[String]) -> ExitCode {
 pub fn run_with(flags: StartFlags, warnings: &[String], services: &[ServiceEntry]) -> ExitCode {
     logging::set_up(flags.log_level);
     warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+    let is_check = flags.check_only;
     let plan = match Plan::of_flags(flags) {
         Ok(plan) => Plan { services: services.to_vec(), ..plan },
         Err(text) => return fail(Exit::Usage, &text),
@@ -100,6 +106,10 @@ pub fn run_with(flags: StartFlags, warnings: &[String], services: &[ServiceEntry
     if let Err(exit::Failed { exit, text }) = directory::check(&plan) {
         return fail(exit, &text);
     }
+    if is_check {
+        println!("{}", env!("CARGO_PKG_VERSION"));
+        return ExitCode::SUCCESS;
+    }
     if !plan.memory.is_ample() {
         synod_allocator::return_freed_memory();
     }
@@ -107,7 +117,9 @@ pub fn run_with(flags: StartFlags, warnings: &[String], services: &[ServiceEntry
         Ok(runtime) => runtime,
         Err(error) => return fail(Exit::Other, &format!("cannot start threads: {error}")),
     };
-    match runtime.block_on(serve::serve(plan)) {
+    let restart = Restart::of_this_process();
+    let served = runtime.block_on(serve::serve(Plan { restart: Some(restart.clone()), ..plan }));
+    match served.and_then(|()| restart.carry_out().map_err(exit::Failed::cannot_start)) {
         Ok(()) => Exit::Requested.into(),
         Err(exit::Failed { exit, text }) => fail(exit, &text),
     }

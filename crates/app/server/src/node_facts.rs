@@ -2,10 +2,10 @@
 
 use crate::plan::Plan;
 use crate::port_tls::PortTls;
-use synod_admin_server::NodeFacts;
+use synod_admin_server::{NodeFacts, ProtocolPorts};
 use synod_mvcc::Retention;
 
-pub(crate) fn node_facts(plan: &Plan, tls: &PortTls) -> NodeFacts {
+pub(crate) fn node_facts(plan: &Plan, tls: &PortTls, advertised: &ProtocolPorts) -> NodeFacts {
     NodeFacts {
         data_directory: plan.data_directory.clone(),
         log_directory: plan.data_directory.join(synod_node::paths::LOG_DIRECTORY),
@@ -13,6 +13,8 @@ pub(crate) fn node_facts(plan: &Plan, tls: &PortTls) -> NodeFacts {
         compacts_history: plan.auto_compaction.is_some(),
         certificates: Box::new(tls.expiries()),
         settings: settings(plan, tls),
+        flags: plan.applied.flags.clone(),
+        ports: advertised.ports.clone(),
     }
 }
 

@@ -7,9 +7,11 @@ use crate::listen::items;
 use crate::members::{contradictions, unadvertised};
 use crate::node_settings::NodeSettings;
 use crate::protocols::Offer;
+use crate::restart::Restart;
 use crate::retention::parse_retention;
 use crate::sagas::SagaFlags;
 use crate::services::{SERVICES, ServiceEntry};
+use crate::settings_file::Applied;
 use crate::timing::Timing;
 use crate::tls::{TlsPlan, Urls};
 use std::collections::BTreeMap;
@@ -90,6 +92,12 @@ pub struct Plan {
     pub(crate) root_password_file: Option<PathBuf>,
     pub(crate) journal: Option<PathBuf>,
     pub(crate) exit_with_stdin: bool,
+    pub(crate) service_name: Option<String>,
+    pub(crate) adopted_defaults: Option<u32>,
+    /// What it has taken from the cluster's settings.
+    pub(crate) applied: Applied,
+    /// `None` if the node is not all that its process does.
+    pub(crate) restart: Option<Restart>,
     /// Settings that only a node that already has data may have: earlier releases accepted them.
     pub objections: Vec<String>,
 }
@@ -156,8 +164,7 @@ impl Plan {
             check_loopback("keyspace-host", &listen_key_spaces)?;
         }
         flags.files.check()?;
-        let default_directory = || PathBuf::from(format!("{}.synod", flags.name));
-        let data_directory = flags.data_dir.clone().unwrap_or_else(default_directory);
+        let data_directory = flags.data_directory();
         let urls = Urls {
             listen_client: &[listen_client.as_slice(), &listen_client_http].concat(),
             advertise_client: &advertise_client,
@@ -165,7 +172,10 @@ impl Plan {
             advertise_peer: &advertise_peer,
             cluster: &cluster.values().cloned().collect::<Vec<_>>(),
         };
-        let tls = TlsPlan::of_flags(&flags.tls, &data_directory, &urls)?;
+        let mut tls = TlsPlan::of_flags(&flags.tls, &data_directory, &urls)?;
+        if let Some(builtin) = &mut tls.builtin {
+            builtin.hosts.clients.extend(flags.service_name.clone());
+        }
         check_certificate("listen-metrics-urls", &listen_metrics, &tls)?;
         let mut objections = flags.objections.clone();
         objections.extend(contradictions(&flags.name, &members, &urls));
@@ -247,6 +257,10 @@ impl Plan {
             root_password_file: flags.logins.root_password_file,
             journal: flags.journal,
             exit_with_stdin: flags.exit_with_stdin,
+            service_name: flags.service_name,
+            adopted_defaults: flags.adopt_defaults,
+            applied: flags.applied,
+            restart: None,
             objections,
             name: flags.name,
         })

@@ -7,15 +7,7 @@ use std::time::Duration;
 use synod_cli::duration::parse_duration;
 use synod_frontend::DescriptorLimit;
 use synod_saga_server::{AllowList, AllowedUrl, SagasOptions};
-use synod_tls::{ClientFiles, ClientTls, Identity, Trust};
-
-/// Where Debian and Alpine, Fedora, SUSE and macOS keep the CAs that the system trusts.
-const SYSTEM_AUTHORITIES: [&str; 4] = [
-    "/etc/ssl/certs/ca-certificates.crt",
-    "/etc/pki/tls/certs/ca-bundle.crt",
-    "/etc/ssl/ca-bundle.pem",
-    "/etc/ssl/cert.pem",
-];
+use synod_tls::{ClientFiles, ClientTls, Identity, Trust, system_authorities};
 
 /// See the module's documentation.
 #[derive(Args, Clone, Debug)]
@@ -68,9 +60,7 @@ impl SagaFlags {
     }
 
     fn tls(&self) -> Result<ClientTls, String> {
-        let of_system =
-            || SYSTEM_AUTHORITIES.into_iter().map(PathBuf::from).find(|it| it.is_file());
-        let authorities = self.saga_ca_file.clone().or_else(of_system);
+        let authorities = self.saga_ca_file.clone().or_else(system_authorities);
         let authorities = authorities
             .ok_or("--saga-urls has https, but the system has no CAs: set --saga-ca-file")?;
         let identity = self.saga_cert_file.clone().zip(self.saga_key_file.clone());

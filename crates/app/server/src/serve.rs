@@ -12,8 +12,10 @@ use crate::notify::print_state;
 use crate::open_files::OpenFiles;
 use crate::plan::Plan;
 use crate::port_tls::PortTls;
+use crate::restart::Restart;
 use crate::threads::ServiceThreads;
 use crate::{advertised, audit, exit, root_password};
+use futures::FutureExt;
 use std::net::TcpListener;
 use std::sync::Arc;
 use synod_access::AccessControl;
@@ -53,6 +55,9 @@ pub(crate) async fn serve_until(
     let ended = serve_with_files(&plan, &handle, &threads, ports, &mut requests).await;
     drop(handle);
     node.stop().await;
+    if requests.next_signal().now_or_never().is_some() {
+        plan.restart.iter().for_each(Restart::cancel);
+    }
     match ended? {
         StopReason::Requested => {
             info!("stopped");
@@ -134,7 +139,7 @@ fn open_ports(
     config.peer_tls = tls.peer.clone();
     config.engine_open_files = files.of_engine();
     let client_urls = client.urls.clone();
-    let facts = node_facts(plan, &tls);
+    let facts = node_facts(plan, &tls, &advertised);
     let mut api = client.into_ports(tls.client.as_ref(), descriptors)?;
     api.extend(http.into_ports(tls.client.as_ref(), descriptors)?);
     let ports = ClientPorts {

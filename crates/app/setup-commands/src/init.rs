@@ -19,6 +19,7 @@ use synod_cli::{CommandFuture, Global, profile};
 use synod_client::Kind;
 use synod_client_commands::member::invite::Invite;
 use synod_node::limits::VOTERS_MAX;
+use synod_server::settings::{Settings, SettingsFile, check_flags, is_shared};
 use synod_setup::{ClusterRecord, Moment, NameConstraints, PRIVATE, Port, Subtree};
 
 /// Notes for the help.
@@ -48,7 +49,8 @@ pub struct Init {
     #[command(flatten)]
     node: NodeFlags,
 
-    /// Like --set, also for every node that joins, such as consensus=paxos
+    /// Like --set, also for every node that joins, such as consensus=paxos. What `synod config` knows
+    /// becomes a setting of the cluster
     #[arg(long, value_name = "KEY=VALUE", value_parser = parse_setting)]
     set_all: Vec<String>,
 
@@ -90,7 +92,13 @@ impl Init {
     }
 
     fn write_files(&self, directories: &Directories) -> Result<Machine, Problem> {
-        let shared = [shared_defaults(&directories.data), self.set_all.clone()].concat();
+        let (settings, shared): (Vec<_>, Vec<_>) = self
+            .set_all
+            .iter()
+            .cloned()
+            .partition(|it| it.split('=').next().is_some_and(is_shared));
+        let settings = Settings::of_lines([shared_defaults(&directories.data), settings].concat());
+        check_flags(&settings).map_err(Problem::Usage)?;
         let machine =
             Machine::new(&self.node.machine, self.node.name.clone(), directories.clone(), &shared)?;
         machine.check_disks(false)?;
@@ -100,6 +108,7 @@ impl Init {
         let record =
             ClusterRecord::generate(names, shared, Moment::now().seconds).map_err(incomplete)?;
         directories.pki().save_mirror(&record).map_err(incomplete)?;
+        SettingsFile::first_in(&directories.data).write(&settings).map_err(incomplete)?;
         install::write(&directories.pki().first_password(), &password, PRIVATE)?;
         install::save_password(directories, &password)?;
         install::configure(&machine, &record.trusted(Port::Clients).concat())?;

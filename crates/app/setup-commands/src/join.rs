@@ -15,6 +15,7 @@ use synod_cli::tls::TlsFlags;
 use synod_cli::{CommandFuture, Global};
 use synod_client::{Call, Kind};
 use synod_client_commands::ca;
+use synod_server::settings::{Settings, SettingsFile};
 use synod_setup::{JoinToken, NodeKey, PRIVATE, Port, fingerprint};
 use tempfile::NamedTempFile;
 
@@ -80,6 +81,8 @@ impl Join {
         pki.save_identity(Port::Clients, &enrolled.client_certificate, &key).map_err(incomplete)?;
         pki.save_identity(Port::Peers, &enrolled.peer_certificate, &key).map_err(incomplete)?;
         install::write(&pki.peer_authorities(), &enrolled.peer_authorities, PRIVATE)?;
+        let settings = Settings::of_lines(&enrolled.shared_settings);
+        SettingsFile::copy_in(&directories.data).write(&settings).map_err(incomplete)?;
         install::configure(&machine, &enrolled.client_authorities)?;
         Ok(machine)
     }

@@ -18,15 +18,14 @@ use synod_setup::{CLUSTER_KEY, ClusterRecord, Error, Moment, NameConstraints, Po
 pub struct SavedSetup(ClusterRecord);
 
 impl SavedSetup {
-    /// New CAs and the settings of `synod init`, for a backup that has neither.
+    /// New CAs, for a backup that has none. Unless it `has_settings`, the cluster also gets those of `synod init`.
     ///
     /// # Errors
     /// No key can be generated.
-    pub fn generate(machine: &Machine) -> Result<Self, Problem> {
-        let (names, settings) = (
-            NameConstraints::of(&[]).map_err(incomplete)?,
-            shared_defaults(machine.data_directory()),
-        );
+    pub fn generate(machine: &Machine, has_settings: bool) -> Result<Self, Problem> {
+        let names = NameConstraints::of(&[]).map_err(incomplete)?;
+        let settings =
+            if has_settings { Vec::new() } else { shared_defaults(machine.data_directory()) };
         ClusterRecord::generate(names, settings, Moment::now().seconds)
             .map(Self)
             .map_err(incomplete)

@@ -11,7 +11,10 @@ const GROUPS: [(&str, &[&str]); 10] = [
         &["files", "produce", "consume", "topic", "consumer-group", "table"],
     ),
     ("Run nodes", &["dev", "init", "join", "start", "etcd"]),
-    ("Manage a cluster", &["member", "disk", "cluster", "keyspace", "backup", "import", "recover"]),
+    (
+        "Manage a cluster",
+        &["member", "disk", "cluster", "config", "keyspace", "backup", "import", "recover"],
+    ),
     ("Users and certificates", &["user", "role", "auth", "ca"]),
     ("Queries and jobs", &["sql", "mapreduce", "job", "spark"]),
     ("Coordinate services", &["service", "proxy", "saga", "broadcast"]),

@@ -156,12 +156,12 @@ fn main() -> ExitCode {
         return etcd::run(arguments);
     }
     let arguments = synod_compute_commands::rename_output_flag(std::env::args_os());
-    let matches = match defaults::with_config_file(arguments) {
-        Ok(arguments) => {
-            cli().try_get_matches_from(arguments).unwrap_or_else(|error| usage::exit(&error))
-        }
+    let arguments = match defaults::with_config_file(arguments) {
+        Ok(arguments) => arguments,
         Err(text) => return fail(Exit::Usage, &text),
     };
+    let matches =
+        cli().try_get_matches_from(&arguments).unwrap_or_else(|error| usage::exit(&error));
     let parsed = CommandLine::from_arg_matches(&matches);
     let CommandLine { mut global, command } = parsed.unwrap_or_else(|error| error.exit());
     if let Err(problem) = defaults::apply_profile(&matches, &mut global) {
@@ -179,7 +179,10 @@ fn main() -> ExitCode {
         Command::Join(command) => synod_cli::run(command.run(&global), global.output),
         Command::Start(flags) => {
             process::prepare();
-            synod_server::run(*flags, &[])
+            match defaults::with_cluster_settings(*flags, &matches, &arguments) {
+                Ok(flags) => synod_server::run(flags, &[]),
+                Err(text) => fail(Exit::Disk, &text),
+            }
         }
         Command::Etcd { arguments } => etcd::run(arguments),
         Command::Recover(flags) => recover::run(&flags, &declarations(SERVICES)),

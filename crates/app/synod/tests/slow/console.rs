@@ -70,7 +70,10 @@ fn the_address_of_a_member_leads_to_the_overview_and_programs_keep_their_404() {
     until_some("a cluster that is well", || {
         let page = console.get("/console/", 200);
         // The disk is the host's.
-        page.find("The cluster is well.").or_else(|| page.find("% full, with "))
+        // On a busy host, doctor rightly warns of starved processes and slow disks.
+        ["The cluster is well.", "All members work", "% full, with "]
+            .iter()
+            .find_map(|it| page.find(it))
     });
     assert!(console.get("/other", 404).ends_with("\r\n404 page not found\n"));
     console.headers = "Accept: text/html,*/*\r\n".into();
