@@ -4,8 +4,10 @@ mod clock;
 mod copies;
 mod events;
 pub(crate) mod health;
+mod history;
 pub(crate) mod monitoring;
 mod placement;
+mod restart;
 mod verify;
 
 use crate::{Bootstrap, DataDirectoryCommands, Token};
@@ -14,8 +16,9 @@ use serde_json::{Value, json};
 use std::future::Future;
 use synod_api::synod::cluster::v1::cluster_client::ClusterClient;
 use synod_api::synod::cluster::v1::{Member, StatusRequest, StatusResponse, UpgradeRequest};
+use synod_cli::Global;
 use synod_cli::connection::Cluster as Endpoints;
-use synod_cli::output::{Format, Report};
+use synod_cli::output::Report;
 use synod_cli::problem::Problem;
 use synod_client::{Error, Kind, UserChannel};
 use tonic::{Code, Response, Status};
@@ -75,6 +78,9 @@ pub enum Cluster {
     /// Show the request rate and latency of each protocol in the last hour
     #[command(after_help = monitoring::TRAFFIC_HELP)]
     Traffic,
+    /// Show the figures and the lasting findings of the last seven days
+    #[command(after_help = history::HELP)]
+    History(history::History),
     /// Show the slowest requests of the last minutes, and where their time went
     #[command(after_help = monitoring::SLOW_HELP)]
     Slow(monitoring::Slow),
@@ -87,6 +93,9 @@ pub enum Cluster {
     /// Show the cluster's version, and whether every member is ready for the newest one
     #[command(after_help = STATUS_HELP)]
     Status,
+    /// Restart one member after the other, each into the binary that is installed now
+    #[command(after_help = restart::HELP)]
+    Restart(restart::Restart),
     /// Raise the cluster's version to the newest one, after all members were upgraded
     #[command(after_help = UPGRADE_HELP)]
     Upgrade,
@@ -117,14 +126,29 @@ pub enum Cluster {
 }
 
 impl Cluster {
+    /// Whether it only says how the cluster is doing.
+    pub(crate) fn is_diagnosis(&self) -> bool {
+        matches!(
+            self,
+            Self::Health
+                | Self::Traffic
+                | Self::History(_)
+                | Self::Slow(_)
+                | Self::Events(_)
+                | Self::Nodes
+        )
+    }
+
     pub(crate) async fn run(
         self,
         endpoints: &Endpoints,
-        format: Format,
+        global: &Global,
         local: &dyn DataDirectoryCommands,
     ) -> Result<Report, Problem> {
         match self {
-            Self::Health => health::run(endpoints, format).await,
+            Self::Health => health::run(endpoints, global.output).await,
+            Self::History(history) => history.run(endpoints).await,
+            Self::Restart(restart) => restart.run(endpoints, global).await,
             Self::Traffic => monitoring::traffic(endpoints).await,
             Self::Slow(slow) => slow.run(endpoints).await,
             Self::Backups => monitoring::backups(endpoints).await,
@@ -221,7 +245,7 @@ where
 }
 
 /// Sends a request, and fails with the text `unknown` if the member does not know it.
-async fn call_or<T, F>(
+pub(crate) async fn call_or<T, F>(
     unknown: &str,
     endpoints: &Endpoints,
     kind: Kind,
@@ -240,7 +264,7 @@ where
 }
 
 /// A table, whose plain form has tabs and no headings.
-fn report(columns: Vec<&'static str>, rows: Vec<Vec<String>>, json: Value) -> Report {
+pub(crate) fn report(columns: Vec<&'static str>, rows: Vec<Vec<String>>, json: Value) -> Report {
     Report {
         plain: rows.iter().map(|row| row.join("\t") + "\n").collect::<String>().into_bytes(),
         columns,

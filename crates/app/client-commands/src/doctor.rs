@@ -10,7 +10,7 @@ use std::time::Duration;
 use synod_api::synod::monitoring::v1::monitoring_client::MonitoringClient;
 use synod_api::synod::monitoring::v1::{DiagnoseRequest, DiagnoseResponse, Finding};
 use synod_cli::connection::Cluster;
-use synod_cli::duration::parse_duration;
+use synod_cli::duration::{parse_days, parse_duration};
 use synod_cli::output::Report;
 use synod_cli::problem::Problem;
 use synod_cli::text::{put, readable, time};
@@ -21,13 +21,14 @@ use tonic::{Code, Response, Status};
 
 /// Notes for the help.
 pub(crate) const HELP: &str = "\
-Needs the role root. It needs a majority only to log in with a password.
+Needs the role root, and no majority.
 
 Every member measures its process, its disk, its links and its clients; nothing is written to the
 cluster. Run it while the problem occurs: a slow disk shows only while there are writes. The worst
 finding comes first, and a cause before its symptoms.
 
-With --since, it also judges the requests and events of that period, so it finds troubles that are over.
+With --since, it also reports the findings that have lasted in that period, and judges the requests and
+events of its last hour. So it finds troubles that are over. `synod cluster history` has the figures.
 
 Exit code 1: there are findings. Advice, such as to make a first backup, changes no exit code.";
 
@@ -41,8 +42,8 @@ pub struct Doctor {
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(2..=60))]
     seconds: u32,
 
-    /// Also judge the requests and events of this period before now: at most 1h
-    #[arg(long, value_parser = parse_past, value_name = "DURATION")]
+    /// Also report the troubles of this period before now: at most 7d
+    #[arg(long, value_parser = parse_history, value_name = "DURATION")]
     since: Option<u32>,
 
     /// Also save the findings, metrics, events and settings for a bug report, as JSON, in a new
@@ -102,6 +103,14 @@ pub(crate) fn parse_past(text: &str) -> Result<u32, String> {
         .ok_or_else(|| "members keep their requests for an hour: give 1s to 1h".to_owned())
 }
 
+/// Parses a period for which the members keep their history. Returns its seconds.
+pub(crate) fn parse_history(text: &str) -> Result<u32, String> {
+    let seconds = u32::try_from(parse_days(text)?.as_secs()).ok();
+    seconds
+        .filter(|it| (1..=7 * 86_400).contains(it))
+        .ok_or_else(|| "members keep their history for seven days: give 1s to 7d".to_owned())
+}
+
 /// The findings without the advice.
 fn troubles(diagnosis: &DiagnoseResponse) -> impl Iterator<Item = &Finding> {
     diagnosis.findings.iter().filter(|it| !it.is_advice)
@@ -156,6 +165,11 @@ fn plain(diagnosis: &DiagnoseResponse, since: Option<u32>) -> String {
     };
     text += &format!(" in {} s on {}.\n", diagnosis.seconds, names(&diagnosis.observed));
     match since {
+        Some(seconds @ 3601..) => {
+            text += &format!(
+                "That includes the lasting findings of the {seconds} s before, and the requests and events of their last hour.\n"
+            )
+        }
         Some(seconds) => {
             text += &format!("That includes the requests and events of the {seconds} s before.\n")
         }
@@ -228,7 +242,7 @@ fn anonymous_object(finding: &Finding) -> Map<String, Value> {
     fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
-fn finding_object(finding: &Finding) -> Map<String, Value> {
+pub(crate) fn finding_object(finding: &Finding) -> Map<String, Value> {
     let mut object = anonymous_object(finding);
     object.insert("command".to_owned(), json!(finding.command));
     if !finding.client.is_empty() {

@@ -23,6 +23,7 @@ mod auth;
 mod broadcast;
 pub mod ca;
 mod cluster;
+mod config;
 mod consumer_group;
 mod data_directory;
 mod del;
@@ -104,9 +105,12 @@ pub enum Command {
     /// List, add, remove and replace the members of the cluster, or transfer leadership
     #[command(subcommand)]
     Member(member::Member),
-    /// Show the cluster's health, traffic and events, rebalance key spaces, or raise the cluster version
+    /// Show the cluster's health, traffic and events, rebalance key spaces, restart the members, or raise the cluster version
     #[command(subcommand)]
     Cluster(cluster::Cluster),
+    /// Show and change the settings that all members share
+    #[command(subcommand, after_help = config::HELP)]
+    Config(config::Config),
     /// Give teams key spaces of their own, each on its port
     #[command(subcommand)]
     Keyspace(keyspace::Keyspace),
@@ -169,6 +173,14 @@ impl Command {
     ) -> CommandFuture<'a> {
         Box::pin(dispatch(self, global, local))
     }
+
+    /// Whether it only says how the cluster is doing, and so must work without a majority.
+    fn is_diagnosis(&self) -> bool {
+        match self {
+            Self::Cluster(command) => command.is_diagnosis(),
+            command => matches!(command, Self::Status(_) | Self::Doctor(_) | Self::Top(_)),
+        }
+    }
 }
 
 async fn dispatch(
@@ -181,7 +193,10 @@ async fn dispatch(
         // It may know its servers without a cluster.
         return command.run(global).await;
     }
-    let cluster = Cluster::new(global)?;
+    let mut cluster = Cluster::new(global)?;
+    if command.is_diagnosis() {
+        cluster = cluster.for_diagnosis();
+    }
     match command {
         Command::Proxy(_) => unreachable!("it has run"),
         Command::Service(command) => command.run(&cluster, global).await,
@@ -198,7 +213,8 @@ async fn dispatch(
         Command::Doctor(command) => command.run(&cluster).await,
         Command::Top(command) => command.run(&cluster, global.output).await,
         Command::Member(command) => command.run(&cluster, global).await,
-        Command::Cluster(command) => command.run(&cluster, global.output, local).await,
+        Command::Cluster(command) => command.run(&cluster, global, local).await,
+        Command::Config(command) => command.run(&cluster).await,
         Command::Keyspace(command) => command.run(&cluster, global).await,
         Command::Disk(command) => command.run(&cluster, global.output).await,
         Command::Files(command) => command.run(&cluster, global.output).await,

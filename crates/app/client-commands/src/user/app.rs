@@ -9,13 +9,14 @@ use synod_api::authpb::{Permission, permission::Type};
 use synod_api::etcdserverpb::{self as etcd, auth_client::AuthClient};
 use synod_api::synod::access::v1::stream_right::{Allowed, Kind as Selected};
 use synod_api::synod::access::v1::{self as pb, access_client::AccessClient};
+use synod_api::synod::cluster::v1::{PortsRequest, cluster_client::ClusterClient};
 use synod_cli::Global;
 use synod_cli::connection::Cluster;
 use synod_cli::credentials::generate_password;
 use synod_cli::output::Report;
 use synod_cli::ports::ports_of_members;
 use synod_cli::problem::Problem;
-use variables::App;
+use variables::{App, at_service};
 
 pub(super) const HELP: &str = "\
 The user gets a role of the same name, which may use:
@@ -32,6 +33,9 @@ shell or for systemd's EnvironmentFile.
 
 Example:
   (umask 077; synod user add-app billing > billing.env)";
+
+/// The protocols whose clients take only one address.
+const WITH_ONE_ADDRESS: [&str; 3] = ["s3", "dynamodb", "webhdfs"];
 
 /// The name is also that of a bucket.
 const NAME_BYTES: RangeInclusive<usize> = 3..=63;
@@ -66,7 +70,17 @@ pub(super) async fn add(cluster: &Cluster, global: &Global, name: &str) -> Resul
             "there is a user or role {name} already: choose another name, or first run {undo}"
         )));
     }
-    let ports = ports_of_members(cluster, global).await?.concat();
+    let mut ports = ports_of_members(cluster, global).await?.concat();
+    let service_name = send!(cluster, Read, ClusterClient.ports(PortsRequest {}))?.service_name;
+    for port in ports.iter_mut().filter(|it| WITH_ONE_ADDRESS.contains(&it.protocol.as_str())) {
+        port.url = at_service(&port.url, &service_name);
+    }
+    if service_name.is_empty() && ports.iter().filter(|it| it.protocol == "s3").count() > 1 {
+        eprintln!(
+            "synod: the clients of S3 and DynamoDB get the address of one member. For a name that leads to all, see \
+             `service-name` in `synod config list`"
+        );
+    }
     let members = crate::member::members(cluster).await?;
     let endpoints = members.into_iter().flat_map(|member| member.client_ur_ls).collect();
     let password = generate_password()?;
@@ -77,8 +91,17 @@ pub(super) async fn add(cluster: &Cluster, global: &Global, name: &str) -> Resul
         add_with_role(cluster, name, &password).await?;
         let (id, secret) = create_access_key(cluster, name).await?;
         let key = Credential { id, secret };
-        App { name, password: &password, key, endpoints, ports, ca_file: global.tls.authority() }
-            .report()
+        let ca_file = global.tls.authority();
+        App {
+            name,
+            password: &password,
+            key,
+            endpoints,
+            ports,
+            service_name: &service_name,
+            ca_file,
+        }
+        .report()
     };
     rest.await.map_err(|problem| {
         Problem::Incomplete(format!("{}. Run {undo} before you try again", problem.reason()))

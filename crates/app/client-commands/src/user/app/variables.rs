@@ -19,6 +19,8 @@ pub(super) struct App<'a> {
     pub(super) key: Credential,
     pub(super) endpoints: Vec<String>,
     pub(super) ports: Vec<Port>,
+    /// Empty if the cluster has none.
+    pub(super) service_name: &'a str,
     pub(super) ca_file: Option<&'a Path>,
 }
 
@@ -139,7 +141,8 @@ impl App<'_> {
     }
 
     fn sagas(&self) -> Option<Section> {
-        let (scheme, address) = self.endpoints.first()?.split_once("://")?;
+        let endpoint = at_service(self.endpoints.first()?, self.service_name);
+        let (scheme, address) = endpoint.split_once("://")?;
         let password = synod_contract::sagas::password_of(&self.key.secret);
         let url = format!("{scheme}://{}:{password}@{address}/api/dtmsvr", self.key.id);
         Some((
@@ -166,6 +169,18 @@ impl App<'_> {
 
     fn ca_file_for(&self, url: &str) -> String {
         if has_tls(url) { self.ca_file() } else { String::new() }
+    }
+}
+
+/// The URL with the cluster's name in the place of its host, if the cluster has one.
+pub(super) fn at_service(url: &str, service_name: &str) -> String {
+    let parts = url.split_once("://").zip(url.rsplit_once(':'));
+    match parts.filter(|_| !service_name.is_empty()) {
+        Some(((scheme, _), (_, port))) if service_name.contains(':') => {
+            format!("{scheme}://[{service_name}]:{port}")
+        }
+        Some(((scheme, _), (_, port))) => format!("{scheme}://{service_name}:{port}"),
+        None => url.to_owned(),
     }
 }
 
