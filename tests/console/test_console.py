@@ -179,8 +179,10 @@ def test_pages(run: Run) -> None:
         visit("slow", "/console/slow", (), "etcd ")
         visit("not-found", "/no/such/page", (), "Go to the overview", status=404)
         # The disk is the host's.
-        verdict = "% full, with" if cluster.findings("disk-nearly-full", user=None) else "The cluster is well."
-        visit("overview", "/", (), verdict, "leader", "orders", "Latency, p99", "etcd", "s3")
+        is_nearly_full = cluster.findings("disk-nearly-full", user=None)
+        visit("history", "/console/history", (), "Findings that lasted")
+        visit("overview", "/", (), "leader", "orders", "Latency, p99", "etcd", "s3")
+        await_verdict(tab, "% full, with" if is_nearly_full else IS_WELL)
         expect_resources(tab)
 
         for name, trouble in (("n3", "member-down"), ("n2", "no-majority")):
@@ -299,6 +301,10 @@ def leader(tab: Tab) -> str:
     return tab.column("members")[tab.column("members", 4).index("leader")]
 
 
+# On a busy host, doctor rightly warns of starved processes and slow disks.
+IS_WELL = "is well|All members work"
+
+
 def await_verdict(tab: Tab, pattern: str) -> None:
     tab.page.locator("#verdict", has_text=re.compile(pattern)).wait_for()
 
@@ -311,11 +317,11 @@ def test_failures(run: Run) -> None:
         times = []
         for _ in range(run.scaled(5)):
             tab.open("/")
-            await_verdict(tab, "is well")
+            await_verdict(tab, IS_WELL)
             killed = leader(tab)
             watching, third = (it for it in cluster.members if it != killed)
             tab.open("/", watching)
-            await_verdict(tab, "is well")
+            await_verdict(tab, IS_WELL)
             began = time.monotonic()
             cluster.kill(killed)
             await_verdict(tab, killed)
@@ -330,7 +336,7 @@ def test_failures(run: Run) -> None:
         run.say(f"a killed leader was shown after {', '.join(f'{it:.1f}' for it in times)} s")
         expect(max(times) <= NOTICED_WITHIN, "that is too late")
 
-        await_verdict(tab, "is well")
+        await_verdict(tab, IS_WELL)
         cluster.processes[third].send_signal(signal.SIGSTOP)
         await_verdict(tab, third)
         cluster.kill(third, killed)
@@ -343,7 +349,7 @@ def test_failures(run: Run) -> None:
         cluster.kill(watching)
         tab.page.get_by_text("This member has not answered since").wait_for()
         cluster.start(*cluster.members)
-        await_verdict(tab, "is well")
+        await_verdict(tab, IS_WELL)
         expect("has not answered" not in tab.text("#silent"), "the page does not notice that its member is back")
 
 

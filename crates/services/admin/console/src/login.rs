@@ -1,6 +1,7 @@
 //! The login. Its form takes the place of the page that was asked for, and is sent to the same address, which then shows that page.
 //!
-//! The cookie has a token of etcd's API, so a login ends as those of other clients do.
+//! The cookie has a token of etcd's API, so a login ends as those of other clients do. Without a majority, it opens only
+//! the pages that say how the cluster is doing.
 
 use crate::limits::{FORM_BYTES_MAX, LOGIN_TIMEOUT};
 use crate::query::{Query, ROOT};
@@ -11,10 +12,12 @@ use axum::response::{IntoResponse, Redirect, Response};
 use http::header::{COOKIE, ORIGIN, SET_COOKIE, WWW_AUTHENTICATE};
 use http::uri::Authority;
 use http::{HeaderMap, StatusCode, Uri};
+use synod_api::DIAGNOSIS_KEY;
 use synod_api::etcdserverpb::AuthenticateRequest;
 use synod_api::etcdserverpb::auth_client::AuthClient;
 use tokio::time::timeout;
 use tonic::Code;
+use tonic::metadata::MetadataValue;
 
 /// Browsers share cookies between the ports of a host, and each key space has its own users.
 fn cookie_name(host: &Authority) -> String {
@@ -77,7 +80,11 @@ pub(crate) async fn log_in(Extension(visitor): Extension<Visitor>, request: Requ
 async fn verify(visitor: &Visitor, body: axum::body::Body) -> Result<String, String> {
     const WRONG: &str = "The name or the password is wrong.";
     let form = Query::parse(&axum::body::to_bytes(body, FORM_BYTES_MAX).await.map_err(|_| WRONG)?);
-    let request = AuthenticateRequest { name: form.text("name"), password: form.text("password") };
+    let (name, password) = (form.text("name"), form.text("password"));
+    let mut request = tonic::Request::new(AuthenticateRequest { name, password });
+    if !visitor.is_at_team() {
+        request.metadata_mut().insert(DIAGNOSIS_KEY, MetadataValue::from_static("1"));
+    }
     match AuthClient::new(visitor.channel_with(None)).authenticate(request).await {
         Ok(response) => Ok(response.into_inner().token),
         Err(status) if status.code() == Code::InvalidArgument => Err(WRONG.into()),

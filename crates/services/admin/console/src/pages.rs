@@ -16,6 +16,7 @@ pub(crate) mod leases;
 pub(crate) mod locks;
 pub(crate) mod messages;
 pub(crate) mod overview;
+pub(crate) mod past;
 mod resources;
 pub(crate) mod sagas;
 pub(crate) mod services;

@@ -39,12 +39,13 @@ impl Plot {
     ) -> Self {
         let highest = series.iter().flat_map(|it| it.2.iter().flatten()).fold(1.0, |a, b| b.max(a));
         let top = round_up(highest);
+        let is_short = last.saturating_sub(first) <= *SPAN_SECONDS.end();
+        let time = if is_short { text::time_of_day } else { text::time };
         let line = |(name, style, values): Series| Line { name, style, path: path(&values, top) };
         Self {
             title,
             values: [label(top), label(top / 2.0), "0".to_owned()],
-            times: [first, first.midpoint(last), last]
-                .map(|it| text::time_of_day(it.saturating_mul(1_000))),
+            times: [first, first.midpoint(last), last].map(|it| time(it.saturating_mul(1_000))),
             lines: series.into_iter().map(line).collect(),
         }
     }

@@ -46,6 +46,9 @@ const ASSETS: [(&str, &str, &str); 3] = [
     ("icon.svg", "image/svg+xml", include_str!("../assets/icon.svg")),
 ];
 
+/// The pages that only say how the cluster is doing, by their titles.
+const DIAGNOSES: [&str; 5] = ["Overview", "Doctor", "Last seven days", "Clients", "Slow requests"];
+
 /// The console of one port.
 pub(crate) struct Console {
     pub(crate) frontend: Frontend,
@@ -131,8 +134,17 @@ where
     F: Future<Output = Result<Page, Problem>> + Send + 'static,
 {
     let show = move |Extension(visitor): Extension<Visitor>| async move {
+        let diagnosing = visitor.clone().for_diagnosis();
+        let may_diagnose = diagnosing.access.allows(&Need::Login) && !visitor.is_at_team();
+        let visitor = if may_diagnose && DIAGNOSES.contains(&title) { diagnosing } else { visitor };
         if !visitor.access.allows(&Need::Login) {
-            let message = if visitor.has_token() { "Your login has expired." } else { "" };
+            let message = match (visitor.has_token(), may_diagnose) {
+                (_, true) => {
+                    "You logged in while this member had no majority, so you can only see how the cluster is doing."
+                }
+                (true, false) => "Your login has expired.",
+                (false, false) => "",
+            };
             return login::form(&visitor, message);
         }
         match content(visitor.clone()).await {
@@ -152,6 +164,7 @@ static ROUTES: LazyLock<Router> = LazyLock::new(|| {
     let pages = [
         ("", page("Overview", pages::overview::show)),
         ("doctor", page("Doctor", pages::doctor::show)),
+        ("history", page("Last seven days", pages::past::show)),
         ("clients", page("Clients", pages::clients::show)),
         ("slow", page("Slow requests", pages::slow::show)),
         ("keys", page("Keys", keys::keys)),

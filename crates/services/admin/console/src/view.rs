@@ -12,9 +12,10 @@ use http::StatusCode;
 use synod_auth::Need;
 
 /// The menu: page, title, and whether the port of a team's key space has it.
-const MENU: [(&str, &str, bool); 18] = [
+const MENU: [(&str, &str, bool); 19] = [
     ("", "Overview", false),
     ("doctor", "Doctor", false),
+    ("history", "Last seven days", false),
     ("clients", "Clients", false),
     ("slow", "Slow requests", false),
     ("keys", "Keys", true),

@@ -66,6 +66,12 @@ impl Visitor {
         self
     }
 
+    /// The same visitor, whose login also counts if this member has granted it without a majority. Only for pages that show no data.
+    pub(crate) fn for_diagnosis(self) -> Self {
+        let token = self.token.as_ref().and_then(|token| token.to_str().ok()).unwrap_or_default();
+        Self { access: self.access.clone().for_diagnosis(token), ..self }
+    }
+
     pub(crate) fn has_token(&self) -> bool {
         self.token.is_some()
     }

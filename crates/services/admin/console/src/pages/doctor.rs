@@ -9,7 +9,7 @@ use crate::visitor::{Visitor, answer};
 use synod_api::synod::monitoring::v1::monitoring_client::MonitoringClient;
 use synod_api::synod::monitoring::v1::{DiagnoseRequest, Finding};
 
-const COLUMNS: &[&str] =
+pub(super) const COLUMNS: &[&str] =
     &["Finding", "Member", "Client", "Object", "Key", "Evidence", "What to do", "Command"];
 
 pub(crate) async fn show(visitor: Visitor) -> Result<Page, Problem> {
@@ -52,7 +52,7 @@ pub(crate) async fn show(visitor: Visitor) -> Result<Page, Problem> {
         .refreshed_every(2))
 }
 
-fn row(visitor: &Visitor, finding: &Finding) -> Vec<Cell> {
+pub(super) fn row(visitor: &Visitor, finding: &Finding) -> Vec<Cell> {
     let key = match finding.key.as_deref() {
         None => Cell::default(),
         Some([]) => Cell::plain("(all keys)"),

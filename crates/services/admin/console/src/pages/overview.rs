@@ -1,15 +1,20 @@
 //! The first page: whether the cluster is well, and what to do if it is not.
 
-use super::{events, keys, resources, traffic};
+use super::{doctor, events, keys, resources, traffic};
 use crate::limits::PAGE_ROWS_MAX;
 use crate::problem::Problem;
 use crate::text;
 use crate::view::{Cell, Page, Section, Tone, Verdict};
 use crate::visitor::{Visitor, answer};
+use std::cmp::Reverse;
 use synod_api::synod::monitoring::v1::monitoring_client::MonitoringClient;
 use synod_api::synod::monitoring::v1::{
-    Finding, GroupState, HealthRequest, HealthResponse, MemberState, TrafficRequest,
+    Account, DiagnoseRequest, DiagnoseResponse, Finding, GroupState, HealthRequest, HealthResponse,
+    MemberState, TopRequest, TrafficRequest,
 };
+
+/// So many clients with errors fit beside the rest. The page of clients has more.
+const REFUSED_CLIENTS_MAX: usize = 5;
 
 pub(crate) async fn show(visitor: Visitor) -> Result<Page, Problem> {
     if visitor.is_at_team() {
@@ -22,12 +27,14 @@ pub(crate) async fn show(visitor: Visitor) -> Result<Page, Problem> {
         if visitor.is_quick {
             None
         } else {
-            Some(tokio::join!(requests(&visitor), events::section(&visitor)))
+            let (requests, refusals, events) =
+                tokio::join!(requests(&visitor), refusals(&visitor), events::section(&visitor));
+            Some([requests, refusals, events])
         }
     };
-    let (health, others) = tokio::join!(health, others);
+    let (health, others, warnings) = tokio::join!(health, others, latest_warnings(&visitor));
     let health = health?;
-    let (requests, events) = others.unzip();
+    let [requests, refusals, events] = others.map_or([None, None, None], |others| others.map(Some));
     let command = visitor.command(&["cluster", "health"], Vec::new());
     let in_json = visitor.command(&["cluster", "health", "--output=json"], Vec::new());
     let members = Section::new("members", "Members").table(
@@ -42,15 +49,17 @@ pub(crate) async fn show(visitor: Visitor) -> Result<Page, Problem> {
     );
     let sections = [
         Some(findings(&visitor, &health)),
+        Some(of_doctor(&visitor, &warnings)),
         Some(members.command(command.clone())),
         requests,
+        refusals,
         Some(resources::machines(&visitor, &health.members)),
         Some(resources::disks(&health.members).command(in_json)),
         events,
         Some(groups.command(command)),
     ];
     Ok(Page {
-        verdict: Some(verdict(&visitor, &health)),
+        verdict: Some(verdict(&visitor, &health, &warnings)),
         sections: sections.into_iter().flatten().collect(),
         has_quick_parts: true,
         ..Page::new("", "Overview").refreshed_every(10)
@@ -69,7 +78,65 @@ pub(super) fn command(visitor: &Visitor, finding: &Finding) -> Option<String> {
     (!finding.command.is_empty()).then(|| visitor.command(&[], finding.command.clone()))
 }
 
-fn verdict(visitor: &Visitor, health: &HealthResponse) -> Verdict {
+/// Those of the diagnosis of the last seconds. Asking begins the next one.
+async fn latest_warnings(visitor: &Visitor) -> Vec<Finding> {
+    if !visitor.is_root() {
+        return Vec::new();
+    }
+    let request = DiagnoseRequest { latest: true, ..DiagnoseRequest::default() };
+    let diagnosis = answer(MonitoringClient::new(visitor.channel()).diagnose(request)).await;
+    let DiagnoseResponse { mut findings, kinds_of_health, .. } = diagnosis.unwrap_or_default();
+    // The page has a newer health.
+    findings.retain(|finding| !finding.is_advice && !kinds_of_health.contains(&finding.kind));
+    findings
+}
+
+/// Without warnings the section is empty, so that an open page has a place for them.
+fn of_doctor(visitor: &Visitor, warnings: &[Finding]) -> Section {
+    if warnings.is_empty() {
+        return Section::new("doctor", "");
+    }
+    let rows = warnings.iter().take(PAGE_ROWS_MAX).map(|warning| doctor::row(visitor, warning));
+    Section::new("doctor", "What doctor has measured").list(doctor::COLUMNS, rows, "")
+}
+
+/// The section is empty if there were none.
+async fn refusals(visitor: &Visitor) -> Section {
+    let top =
+        answer(MonitoringClient::new(visitor.channel()).top(TopRequest { seconds: 60 })).await;
+    let mut clients = top.unwrap_or_default().clients;
+    clients.retain(|client| client.errors > 0);
+    if clients.is_empty() {
+        return Section::new("refusals", "");
+    }
+    clients.sort_by_key(|client| Reverse(client.errors));
+    let row = |client: &Account| {
+        vec![
+            Cell::data(&client.address),
+            Cell::data(&client.user),
+            Cell::sentence(&client.protocol),
+            Cell::count(client.errors).tone(Tone::Warning),
+            Cell::sentence(&client.error),
+        ]
+    };
+    Section::new("refusals", "Refused or failed in the last minute")
+        .table(
+            &["Client", "User", "Protocol", "Requests", "Mostly"],
+            clients.iter().take(REFUSED_CLIENTS_MAX).map(row),
+            "",
+        )
+        .command(visitor.command(&["top", "--since=1m"], Vec::new()))
+}
+
+fn verdict(visitor: &Visitor, health: &HealthResponse, warnings: &[Finding]) -> Verdict {
+    if let ([], [first, ..]) = (health.findings.as_slice(), warnings) {
+        return Verdict {
+            tone: tone(first),
+            text: format!("All members work, but doctor warns: {}", first.text),
+            remedy: first.remedy.clone(),
+            command: Some(visitor.command(&["doctor"], Vec::new())),
+        };
+    }
     let Some(worst) = health.findings.first() else {
         let members = match health.members.len() {
             1 => "Its one member answers".to_owned(),

@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 use synod_api::synod::monitoring::v1::{ProtocolTraffic, TrafficPoint, TrafficResponse};
 
 /// A protocol keeps its colour whichever others have requests.
-const STYLES: [&str; 7] = ["etcd", "zookeeper", "s3", "webhdfs", "kafka", "dynamodb", "sagas"];
+pub(super) const STYLES: [&str; 7] =
+    ["etcd", "zookeeper", "s3", "webhdfs", "kafka", "dynamodb", "sagas"];
 
 pub(super) fn fill(section: Section, traffic: &TrafficResponse, now_seconds: u64) -> Section {
     let step = u64::from(traffic.step_seconds).max(1);
