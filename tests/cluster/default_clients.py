@@ -33,6 +33,7 @@ class Writer(threading.Thread):
         self.stops = threading.Event()
         # When each successful write began and ended.
         self.successes: list[tuple[float, float]] = []
+        self.errors: list[Exception] = []
 
     def __enter__(self) -> Self:
         self.start()
@@ -47,10 +48,12 @@ class Writer(threading.Thread):
 
     def step(self) -> None:
         began = time.monotonic()
-        # Each library has errors of its own, and an application would try again after all of them.
-        with contextlib.suppress(Exception):
+        try:
             self.write()
             self.successes.append((began, time.monotonic()))
+        # Each library has errors of its own, and an application would try again after all of them.
+        except Exception as error:  # noqa: BLE001
+            self.errors.append(error)
         self.stops.wait(PAUSE_SECONDS)
 
     def count_since(self, moment: float) -> int:
