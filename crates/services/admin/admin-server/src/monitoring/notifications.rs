@@ -21,6 +21,9 @@ const WEBHOOK_FAILING: FindingKind = FindingKind::new("webhook-failing");
 
 const RETRIES: Backoff = Backoff { min: NOTIFICATION_PAUSE, max: Duration::from_secs(30) };
 
+/// A text that the webhook rejects so often is dropped, since it would hold up all later ones.
+const REJECTIONS_MAX: u32 = 3;
+
 /// The longest line of a notification, in characters. Slack splits a message of more than 4,000.
 const LINE_CHARACTERS_MAX: usize = 500;
 
@@ -64,7 +67,8 @@ async fn send(node: &Access, text: &str) {
     for failures in 1.. {
         let settings = local_settings(node).unwrap_or_default();
         let Some(url) = settings.get(ALERT_WEBHOOK) else { break };
-        let Err(cause) = outside::call(url, Some(document.clone())).await else { break };
+        let called = outside::call(url, Some(document.clone())).await;
+        let Err(outside::Undelivered { cause, is_about_document }) = called else { break };
         problems.raise(MemberProblem {
             kind: WEBHOOK_FAILING,
             text: format!("It cannot send alerts to the webhook: {cause}."),
@@ -73,6 +77,10 @@ async fn send(node: &Access, text: &str) {
             ..MemberProblem::default()
         });
         sleep(RETRIES.after(failures)).await;
+        if is_about_document && failures >= REJECTIONS_MAX {
+            // The problem stays until the webhook takes another text.
+            return;
+        }
     }
     problems.clear(WEBHOOK_FAILING, "");
     sleep(NOTIFICATION_PAUSE).await;

@@ -13,6 +13,13 @@ use synod_tls::{ClientFiles, ClientTls, HandshakeError, Stream, Trust, dial, sys
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
+/// Why a call has failed.
+pub(super) struct Undelivered {
+    pub(super) cause: String,
+    /// Whether the receiver may take another document.
+    pub(super) is_about_document: bool,
+}
+
 pub(crate) fn parse_outside_url(text: &str) -> Result<Uri, String> {
     let is_usable = |url: &Uri| {
         let authority = url.authority().map_or("", |it| it.as_str());
@@ -28,13 +35,17 @@ pub(crate) fn parse_outside_url(text: &str) -> Result<Uri, String> {
 }
 
 /// Posts a JSON document, or without one makes a GET request. Redirects are not followed.
-pub(super) async fn call(url: &str, document: Option<String>) -> Result<(), String> {
-    let url = parse_outside_url(url)?;
+pub(super) async fn call(url: &str, document: Option<String>) -> Result<(), Undelivered> {
+    let failed = |cause: String| Undelivered { cause, is_about_document: false };
+    let url = parse_outside_url(url).map_err(failed)?;
     let called = timeout(OUTSIDE_CALL_TIMEOUT, exchange(&url, document)).await;
-    match called.map_err(|_| "it does not respond in time")?? {
-        status if status.is_success() => Ok(()),
-        status => Err(format!("it responds with {status}")),
+    let status =
+        called.unwrap_or_else(|_| Err("it does not respond in time".to_owned())).map_err(failed)?;
+    if status.is_success() {
+        return Ok(());
     }
+    let is_about_document = matches!(status.as_u16(), 400 | 413 | 422);
+    Err(Undelivered { cause: format!("it responds with {status}"), is_about_document })
 }
 
 async fn exchange(url: &Uri, document: Option<String>) -> Result<StatusCode, String> {

@@ -14,6 +14,8 @@ type Key = (String, String);
 struct Tracked {
     finding: PastFinding,
     has_lasted: bool,
+    /// Whether it has lasted, and must be announced again: it has become critical, or the member has stopped with its queue.
+    is_due: bool,
     absences: u32,
 }
 
@@ -28,13 +30,20 @@ pub(super) fn key_of(past: &PastFinding) -> Key {
     (past.finding.as_ref().map(|it| it.kind.clone()).unwrap_or_default(), past.subject.clone())
 }
 
+fn is_critical(past: &PastFinding) -> bool {
+    past.finding.as_ref().is_some_and(|finding| finding.is_critical)
+}
+
 impl Tracker {
     /// Goes on with those of its findings that `recorded` has as open.
     pub(super) fn resume(is_of_doctor: bool, recorded: &[PastFinding]) -> Self {
         let is_open =
             |it: &&PastFinding| it.ended_milliseconds == 0 && it.is_of_doctor == is_of_doctor;
         let tracked = |it: &PastFinding| {
-            (key_of(it), Tracked { finding: it.clone(), has_lasted: true, absences: 0 })
+            (
+                key_of(it),
+                Tracked { finding: it.clone(), has_lasted: true, is_due: true, absences: 0 },
+            )
         };
         Self { is_of_doctor, tracked: recorded.iter().filter(is_open).map(tracked).collect() }
     }
@@ -66,6 +75,9 @@ impl Tracker {
             if !it.has_lasted && it.absences == 0 && lasting_ms.is_some_and(|least| age_ms >= least)
             {
                 it.has_lasted = true;
+                it.is_due = true;
+            }
+            if it.absences == 0 && std::mem::take(&mut it.is_due) {
                 changes.push(it.finding.clone());
             }
             it.has_lasted || (it.absences < ABSENCES_MIN && lasting_ms.is_some())
@@ -83,14 +95,19 @@ impl Tracker {
         };
         let has_room = self.tracked.len() < OPEN_FINDINGS_MAX;
         match self.tracked.get_mut(&key_of(&new)) {
-            Some(known) if known.has_lasted => known.absences = 0,
             Some(known) => {
                 known.absences = 0;
-                known.finding.finding = new.finding;
+                let is_worse = is_critical(&new) && !is_critical(&known.finding);
+                known.is_due |= known.has_lasted && is_worse;
+                if !known.has_lasted || is_worse {
+                    known.finding.finding = new.finding;
+                }
             }
             None if has_room => {
-                self.tracked
-                    .insert(key_of(&new), Tracked { finding: new, has_lasted: false, absences: 0 });
+                self.tracked.insert(
+                    key_of(&new),
+                    Tracked { finding: new, has_lasted: false, is_due: false, absences: 0 },
+                );
             }
             None => {}
         }
@@ -104,7 +121,8 @@ mod tests {
     /// One observation a second, which has the finding where `presence` has `x`. Returns `+` for its beginning, and `-` for its end.
     fn changes(tracker: &mut Tracker, presence: &str, lasting_ms: Option<u64>) -> String {
         let observe = |(second, mark): (u64, char)| {
-            let present = (mark == 'x').then(|| ("n1".to_owned(), Finding::default()));
+            let finding = Finding { is_critical: mark == 'X', ..Finding::default() };
+            let present = (mark != '.').then(|| ("n1".to_owned(), finding));
             match tracker.observe(second * 1000, Vec::from_iter(present), lasting_ms).as_slice() {
                 [] => '.',
                 [change] if change.ended_milliseconds == 0 => '+',
@@ -120,6 +138,7 @@ mod tests {
         assert_eq!(fresh("xxx..xxx.."), "..........");
         assert_eq!(fresh("xxxxx.xx..x"), "...+.....-.");
         assert_eq!(fresh("x.x.x.x"), "....+..");
+        assert_eq!(fresh("xxxxXxXX"), "...++...", "it becomes critical");
     }
 
     #[test]
@@ -129,6 +148,6 @@ mod tests {
         assert_eq!(changes(&mut tracker, "xx", Some(1000)), ".+");
         let recorded: Vec<_> = tracker.open().cloned().collect();
         assert_eq!(Tracker::resume(true, &recorded).open().count(), 0);
-        assert_eq!(changes(&mut Tracker::resume(false, &recorded), "xx...", None), "...-.");
+        assert_eq!(changes(&mut Tracker::resume(false, &recorded), "xx...", None), "+..-.");
     }
 }

@@ -21,6 +21,7 @@ use synod_access::{Failure, FindingKind, MemberProblem};
 use synod_api::synod::monitoring::v1 as pb;
 use synod_catalog::{Inherited, Settings};
 use synod_consensus::GroupId;
+use tokio::sync::Notify;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 use tracing::debug;
@@ -34,8 +35,8 @@ const TRAFFIC_DELAY_SECONDS: u64 = 15;
 #[derive(Debug, Default)]
 pub(super) struct Watch {
     history: Mutex<History>,
-    /// Held while the file is written.
-    saving: tokio::sync::Mutex<()>,
+    /// Tells that the history has changed.
+    is_unsaved: Notify,
     notifications: Notifications,
 }
 
@@ -57,6 +58,7 @@ impl Monitor {
             self.watch_health(of_health),
             self.watch_diagnoses(of_doctor),
             self.send_heartbeats(),
+            self.save_history(),
             self.0.watch.notifications.deliver(&self.0.node),
         );
     }
@@ -113,7 +115,7 @@ impl Monitor {
             let Ok(health) = self.health(false).await else { continue };
             let present = health.findings.iter().map(|it| (it.subject.clone(), it.message()));
             let lasting_ms = is_watcher.then_some(lasting.as_millis() as u64);
-            self.announce(tracker.observe(now_milliseconds(), present.collect(), lasting_ms)).await;
+            self.announce(tracker.observe(now_milliseconds(), present.collect(), lasting_ms));
         }
     }
 
@@ -138,8 +140,7 @@ impl Monitor {
             }
             let Ok(diagnosis) = self.diagnose(DIAGNOSIS_SECONDS_DEFAULT, 0).await else { continue };
             let present = only_of_doctor(diagnosis);
-            self.announce(tracker.observe(now_milliseconds(), present, is_watcher.then_some(1)))
-                .await;
+            self.announce(tracker.observe(now_milliseconds(), present, is_watcher.then_some(1)));
         }
     }
 
@@ -147,19 +148,14 @@ impl Monitor {
         let Ok(traffic) = self.traffic().await else { return };
         let machines: Vec<_> = health.observation.reports().map(|(_, it)| it.machine).collect();
         let sample = history::sample(end_seconds, &traffic.protocols, &machines);
-        self.0.watch.history().samples.push(sample);
-        self.save_history().await;
+        self.change_history(|history| history.samples.push(sample));
     }
 
-    async fn announce(&self, changes: Vec<pb::PastFinding>) {
-        if changes.is_empty() {
-            return;
-        }
+    fn announce(&self, changes: Vec<pb::PastFinding>) {
         for change in changes {
             self.notify(|sender| notifications::of_finding(sender, &change));
-            self.0.watch.history().note(change);
+            self.change_history(|history| history.note(change));
         }
-        self.save_history().await;
     }
 
     /// Tells a new webhook what is wrong already.
@@ -184,15 +180,24 @@ impl Monitor {
         self.0.watch.notifications.add(text(&format!("Cluster {cluster}, as seen by {member}.")));
     }
 
+    /// A task of its own, so that a disk that hangs delays no alert.
     async fn save_history(&self) {
-        let _saving = self.0.watch.saving.lock().await;
-        self.0.watch.history().prune(now_milliseconds());
-        let history = self.0.watch.history().clone();
-        let directory = self.0.meter.facts.data_directory.clone();
-        if let Ok(Err(error)) = spawn_blocking(move || history.save(&directory)).await {
-            // Health reports a full or failing disk.
-            debug!("cannot save the history: {error}");
+        loop {
+            self.0.watch.is_unsaved.notified().await;
+            let history = self.0.watch.history().clone();
+            let directory = self.0.meter.facts.data_directory.clone();
+            if let Ok(Err(error)) = spawn_blocking(move || history.save(&directory)).await {
+                // Health reports a full or failing disk.
+                debug!("cannot save the history: {error}");
+            }
         }
+    }
+
+    fn change_history(&self, change: impl FnOnce(&mut History)) {
+        let mut history = self.0.watch.history();
+        change(&mut history);
+        history.prune(now_milliseconds());
+        self.0.watch.is_unsaved.notify_one();
     }
 
     /// A heartbeat says that a majority has just confirmed a read.
@@ -214,7 +219,7 @@ impl Monitor {
             sent_at = Some(Instant::now());
             match outside::call(url, None).await {
                 Ok(()) => problems.clear(HEARTBEAT_FAILING, ""),
-                Err(cause) => problems.raise(MemberProblem {
+                Err(outside::Undelivered { cause, .. }) => problems.raise(MemberProblem {
                     kind: HEARTBEAT_FAILING,
                     text: format!("It cannot call the URL for heartbeats: {cause}."),
                     remedy: "Check the receiver, and that the members may connect to it. \
