@@ -45,7 +45,8 @@ impl<'a> RequestQueue<'a> {
 
     /// Passes a frame on, now or in its turn. Returns `false` if the conversation has ended.
     pub(crate) fn push(&self, frame: Frame) -> bool {
-        let must_queue = self.waiting_count.load(Ordering::Relaxed) > 0 || self.has_limits();
+        let must_queue = self.waiting_count.load(Ordering::Relaxed) > 0
+            || (self.has_limits() && is_limited(&frame.0));
         if !must_queue || operation_of(&frame.0) == Some(Operation::Ping) {
             return self.conversation.send(frame).is_ok();
         }
