@@ -47,7 +47,7 @@ def owner_cannot_lift_it(cluster: Cluster, admin: Any) -> None:
     for size in ("0", "1GiB"):
         cluster.is_refused("topic", "quota", "orders", size, user=ANN)
     cluster.is_refused("topic", "delete", "orders", user=ANN)
-    with pytest.raises(Exception, match="has a quota"):
+    with pytest.raises(Exception, match="CLUSTER_AUTHORIZATION_FAILED"):
         only_result(admin.delete_topics(["orders"]))
     with pytest.raises(Exception, match="INVALID_CONFIG"):
         only_result(admin.alter_configs([api.ConfigResource("topic", "orders", {"synod.quota.bytes": "999999999"})]))

@@ -185,6 +185,11 @@ impl Cluster {
         self.at(index, checked).await
     }
 
+    /// The addresses of the endpoints.
+    pub fn addresses(&self) -> impl Iterator<Item = &str> {
+        self.members.iter().map(|(address, _)| address.as_str())
+    }
+
     /// The number of members.
     pub fn members(&self) -> usize {
         self.members.len()

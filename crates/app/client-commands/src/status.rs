@@ -79,7 +79,12 @@ impl Health {
 
 impl Status {
     pub(crate) async fn run(self, cluster: &Cluster) -> Result<Report, Problem> {
-        let mut answers = cluster.each(|channel| ask(channel, cluster.timeout)).await;
+        let mut answers = Vec::new();
+        for (index, address) in cluster.addresses().enumerate() {
+            // The time for the login counts, too.
+            let deadline = Instant::now() + cluster.timeout.mul_f64(READ_SHARE);
+            answers.push((address, cluster.at(index, |channel| ask(channel, deadline)).await));
+        }
         let mut healths: Vec<_> = answers.iter_mut().map(|(_, it)| it.as_mut().ok()).collect();
         add_outages(cluster, &mut healths).await;
         add_differing_clusters(&mut healths);
@@ -114,8 +119,7 @@ impl Status {
     }
 }
 
-async fn ask(channel: UserChannel, timeout: Duration) -> Result<Response<Health>, tonic::Status> {
-    let deadline = Instant::now() + timeout.mul_f64(READ_SHARE);
+async fn ask(channel: UserChannel, deadline: Instant) -> Result<Response<Health>, tonic::Status> {
     let status = MaintenanceClient::new(channel.clone()).status(StatusRequest {}).await?;
     let read = RangeRequest { key: b"health".as_slice().into(), ..RangeRequest::default() };
     let mut cluster = MonitoringClient::new(channel.clone());

@@ -13,7 +13,7 @@ use crate::root_password::RootPassword;
 use crate::root_reset::serve_resets;
 use crate::services::NodeParts;
 use crate::{client_port, follow_settings, root_password, settings};
-use futures::future::OptionFuture;
+use futures::future::{BoxFuture, OptionFuture};
 use std::sync::Arc;
 use std::time::Duration;
 use synod_access::{Access, AccessControl, Backend, Context, Failure};
@@ -222,17 +222,18 @@ fn restarter(plan: &Plan, meta: Access) -> Restarter {
         plan.listen_client.iter().chain(&plan.listen_peer).all(|url| url.port != 0);
     let restart = plan.restart.clone().filter(|_| has_fixed_ports);
     let directory = plan.data_directory.clone();
-    Restarter(Arc::new(move || {
+    let requested = restart.clone();
+    let check = move || -> BoxFuture<'static, _> {
         let (restart, meta, directory) = (restart.clone(), meta.clone(), directory.clone());
         Box::pin(async move {
             let restart = restart.ok_or("it listens on port 0, so it would get other addresses")?;
             // A setting may have changed a moment ago.
             follow_settings::save(&meta, &directory).await?;
-            let release = restart.check().await?;
-            restart.request();
-            Ok(release)
+            restart.check().await
         })
-    }))
+    };
+    let begin = move || requested.iter().for_each(Restart::request);
+    Restarter { check: Arc::new(check), begin: Arc::new(begin) }
 }
 
 /// Hands over the leadership before the ports close, so that clients that lose their connection find the new leaders at once.

@@ -70,7 +70,7 @@ pub fn run(arguments: Vec<String>) -> ExitCode {
     let with = |more: &[OsString]| flags_of(&matches(&translated, more)?);
     let mut flags = match crate::settings::complete((flags, &own), with) {
         Ok(flags) => flags,
-        Err(text) => return fail(Exit::Disk, &text),
+        Err(text) => return fail(Exit::CannotStart, &text),
     };
     flags.objections = translated.objections;
     crate::run(flags, &translated.warnings)

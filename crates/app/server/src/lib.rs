@@ -107,8 +107,7 @@ pub fn run_with(flags: StartFlags, warnings: &[String], services: &[ServiceEntry
         return fail(exit, &text);
     }
     if is_check {
-        println!("{}", env!("CARGO_PKG_VERSION"));
-        return ExitCode::SUCCESS;
+        return check(&plan);
     }
     if !plan.memory.is_ample() {
         synod_allocator::return_freed_memory();
@@ -123,4 +122,15 @@ pub fn run_with(flags: StartFlags, warnings: &[String], services: &[ServiceEntry
         Ok(()) => Exit::Requested.into(),
         Err(exit::Failed { exit, text }) => fail(exit, &text),
     }
+}
+
+/// Reads the files that a start needs, and prints the release if they are in order.
+fn check(plan: &Plan) -> ExitCode {
+    let of_sagas = plan.sagas.check_tls().map_err(exit::Failed::cannot_start);
+    if let Err(exit::Failed { exit, text }) = of_sagas.and_then(|()| port_tls::PortTls::load(plan))
+    {
+        return fail(exit, &text);
+    }
+    println!("{}", env!("CARGO_PKG_VERSION"));
+    ExitCode::SUCCESS
 }

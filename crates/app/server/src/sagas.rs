@@ -59,6 +59,11 @@ impl SagaFlags {
         })
     }
 
+    /// Says why [`Self::load`] would fail, if it would.
+    pub(crate) fn check_tls(&self) -> Result<(), String> {
+        if AllowList(self.saga_urls.clone()).needs_tls() { self.tls().map(drop) } else { Ok(()) }
+    }
+
     fn tls(&self) -> Result<ClientTls, String> {
         let authorities = self.saga_ca_file.clone().or_else(system_authorities);
         let authorities = authorities

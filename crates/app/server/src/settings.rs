@@ -131,6 +131,9 @@ fn flags_with(
     }
     let flags = parse(&arguments).map_err(|error| config_file::summary(&error))?;
     let plan = Plan::of_flags(flags.clone())?;
+    if settings.get("saga-urls").is_some() {
+        plan.sagas.check_tls()?;
+    }
     plan.objections.into_iter().find(|it| !objections.contains(it)).map_or(Ok(flags), Err)
 }
 
@@ -194,6 +197,9 @@ pub fn check_flags(settings: &Settings) -> Result<(), String> {
     let mut text = MODEL_NODE.to_owned();
     for (name, value) in settings.0.iter().filter(|(name, _)| is_shared(name)) {
         config_file::check_setting(name, value)?;
+        if name == "cert-hosts" && !value.is_ascii() {
+            return Err("a certificate has only names in ASCII: write them with xn--".to_owned());
+        }
         text += &line(name, value);
     }
     config_file::plan(Path::new("settings"), &text).map(drop)
@@ -239,7 +245,12 @@ mod tests {
         );
         assert_eq!(check(&["heartbeat-interval=500"]), Ok(()));
         assert!(check(&["heartbeat-interval=500", "election-timeout=1000"]).is_err());
-        for line in ["max-txn-ops=many", "auto-compaction-mode=daily", "service-name=https://a"] {
+        for line in [
+            "max-txn-ops=many",
+            "auto-compaction-mode=daily",
+            "cert-hosts=ü.internal",
+            "service-name=https://a",
+        ] {
             assert!(check(&[line]).is_err(), "{line}");
         }
     }

@@ -41,7 +41,8 @@ impl SettingsFile {
     pub fn read(&self) -> Result<Settings, String> {
         match std::fs::read_to_string(&self.0) {
             Ok(text) => Ok(Settings::of_lines(text.lines())),
-            Err(error) if error.kind() == ErrorKind::NotFound => Ok(Settings::default()),
+            // The node says what is wrong with a directory that it cannot use.
+            Err(_) if !self.0.exists() => Ok(Settings::default()),
             Err(error) => Err(format!("cannot read {}: {error}", self.0.display())),
         }
     }

@@ -11,6 +11,7 @@ use crate::{Machine, Summary, incomplete};
 use std::pin::Pin;
 use synod_cli::Global;
 use synod_cli::problem::Problem;
+use synod_server::settings::Settings;
 use synod_setup::{CLUSTER_KEY, ClusterRecord, Error, Moment, NameConstraints, Port};
 
 /// The CAs and settings in a backup.
@@ -18,14 +19,15 @@ use synod_setup::{CLUSTER_KEY, ClusterRecord, Error, Moment, NameConstraints, Po
 pub struct SavedSetup(ClusterRecord);
 
 impl SavedSetup {
-    /// New CAs, for a backup that has none. Unless it `has_settings`, the cluster also gets those of `synod init`.
+    /// New CAs for a backup that has none, and the settings of `synod init` that are not among its `saved` ones.
     ///
     /// # Errors
     /// No key can be generated.
-    pub fn generate(machine: &Machine, has_settings: bool) -> Result<Self, Problem> {
+    pub fn generate(machine: &Machine, saved: &Settings) -> Result<Self, Problem> {
         let names = NameConstraints::of(&[]).map_err(incomplete)?;
-        let settings =
-            if has_settings { Vec::new() } else { shared_defaults(machine.data_directory()) };
+        let mut defaults = Settings::of_lines(shared_defaults(machine.data_directory()));
+        defaults.0.retain(|name, _| saved.get(name).is_none());
+        let settings = defaults.lines();
         ClusterRecord::generate(names, settings, Moment::now().seconds)
             .map(Self)
             .map_err(incomplete)

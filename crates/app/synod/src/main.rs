@@ -181,7 +181,7 @@ fn main() -> ExitCode {
             process::prepare();
             match defaults::with_cluster_settings(*flags, &matches, &arguments) {
                 Ok(flags) => synod_server::run(flags, &[]),
-                Err(text) => fail(Exit::Disk, &text),
+                Err(text) => fail(Exit::CannotStart, &text),
             }
         }
         Command::Etcd { arguments } => etcd::run(arguments),

@@ -22,10 +22,14 @@ pub struct ProtocolPorts {
     pub service_name: Option<String>,
 }
 
-/// Checks the installed binary, and lets the node stop and become that. Returns its release, or why the node goes on as it is. The
-/// service finds it among the extensions of its frontend.
+/// Lets the node become the installed binary. The service finds it among the extensions of its frontend.
 #[derive(Clone)]
-pub struct Restarter(pub Arc<dyn Fn() -> BoxFuture<'static, Result<String, String>> + Send + Sync>);
+pub struct Restarter {
+    /// Returns the release of that binary, or why it could not take the node's place.
+    pub check: Arc<dyn Fn() -> BoxFuture<'static, Result<String, String>> + Send + Sync>,
+    /// Lets the node stop, and start again.
+    pub begin: Arc<dyn Fn() + Send + Sync>,
+}
 
 /// The service. The port of a team lacks the last part.
 pub(crate) struct Cluster(
@@ -166,11 +170,13 @@ impl pb::cluster_server::Cluster for Cluster {
     ) -> Result<Response<pb::RestartResponse>, Status> {
         let (call, pb::RestartRequest { force }) = self.0.admit(request)?;
         call.require_root().await?;
-        let (Restarter(restart), monitor) = self.2.as_ref().ok_or_else(not_here)?;
+        let (restarter, monitor) = self.2.as_ref().ok_or_else(not_here)?;
+        let release = (restarter.check)().await.map_err(|why| not_restarted(&why))?;
+        // After that check, which can take seconds.
         if !force && let Some(risk) = monitor.risk_of_stop().await.map_err(failure)? {
             return Err(not_restarted(&risk));
         }
-        let release = restart().await.map_err(|why| not_restarted(&why))?;
+        (restarter.begin)();
         let header = Some(header::without_revision(&call));
         Ok(Response::new(pb::RestartResponse { header, release }))
     }

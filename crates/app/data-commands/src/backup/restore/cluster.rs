@@ -61,8 +61,8 @@ impl Restore {
             return Ok(self.report(restored, &member, &urls));
         }
         let mut machine = self.machine.resolve(self.name.clone(), self.data_dir.clone())?;
-        let has_settings = !super::directory::settings_of(backup.manifest()).0.is_empty();
-        let setup = saved.map_or_else(|| SavedSetup::generate(&machine, has_settings), Ok)?;
+        let settings = super::directory::settings_of(backup.manifest());
+        let setup = saved.map_or_else(|| SavedSetup::generate(&machine, &settings), Ok)?;
         (member.name, member.data_directory, member.peer_url) =
             (machine.name().into(), machine.data_directory().into(), machine.peer_url());
         let holds_calls_back = setup.passes_on_outside_addresses(&self.machine);
