@@ -239,7 +239,7 @@ def test_a_survivor_explains_and_shows_no_data(synod: str, directory: pathlib.Pa
     for command in ("cluster health", "doctor --seconds 2"):
         printed = eventually(lambda: first.ends(1, f"synod {command}"))
         assert all(it in printed for it in ("majority", "n2", "n3")), printed
-    assert "majority" in first.ends(UNAVAILABLE, "synod status 2>&1")
+    assert "raft" in first.ends(UNAVAILABLE, "synod status")
     first.ends(REFUSED, "synod cluster health --user root:wrong", "password")
     first.ends(UNAVAILABLE, "synod get key")
 

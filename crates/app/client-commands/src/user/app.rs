@@ -34,8 +34,8 @@ shell or for systemd's EnvironmentFile.
 Example:
   (umask 077; synod user add-app billing > billing.env)";
 
-/// The protocols whose clients take only one address.
-const WITH_ONE_ADDRESS: [&str; 3] = ["s3", "dynamodb", "webhdfs"];
+/// The protocols whose clients take only one address. WebHDFS keeps that of a member, because Hadoop's token is for an IP address.
+const WITH_ONE_ADDRESS: [&str; 2] = ["s3", "dynamodb"];
 
 /// The name is also that of a bucket.
 const NAME_BYTES: RangeInclusive<usize> = 3..=63;
