@@ -105,7 +105,7 @@ def test_interrupted(synod: str, directory: pathlib.Path) -> None:
 def test_rotation(synod: str, directory: pathlib.Path, consensus: str) -> None:
     """A rotation waits for a member that is down. Afterwards no port trusts or presents anything of the old CAs."""
     first, second, third = machines(synod, directory, 3)
-    form(first, second, third, flags=f"--set-all consensus={consensus} --set cert-hosts=db.internal")
+    form(first, second, third, flags=f"--set-all consensus={consensus} --set-all cert-hosts=db.internal")
     old, token = mirror(first), first.read("member invite")["token"]
     served_certificate(first.address, CLIENT_PORT, old["clients"]["certificate"], "db.internal")
     third.kill()
