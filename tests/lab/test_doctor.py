@@ -33,6 +33,7 @@ from tests.lab.faults import (
 )
 from tests.monitoring.load import TEAM, TEAM_PORT, create_team, puts, repeating
 from tests.monitoring.prometheus import fetch
+from tests.tables.client import Refused, dynamo
 
 pytestmark = pytest.mark.alone
 
@@ -254,6 +255,23 @@ def test_zookeeper(run: Run) -> None:
         expect_finding(run, report, "key-contended", "n3", 1, key="zk:/counter")
         expect_finding(run, report, "lock-contended", "n1", 2, key="zk:/lock")
         expect_finding(run, report, "watcher-lagging", "n2", 3, client=CLIENT)
+
+
+@raft_only
+def test_contention_on_an_item(run: Run) -> None:
+    with run.cluster(has_bucket=False, ports=("dynamodb",), user=None) as cluster:
+        client = dynamo(cluster, "n2")
+        client.create("stock", "id:S")
+        client.put("stock", {"id": {"S": "a"}})
+
+        def lose() -> None:
+            with contextlib.suppress(Refused):
+                client.call("PutItem", TableName="stock", Item={"id": {"S": "a"}, "left": {"N": "1"}},
+                            ConditionExpression="attribute_not_exists(id)")
+
+        with repeating(lose, pause_seconds=0.005):
+            report = doctor(cluster, at="n1", user=None)
+        expect_finding(run, report, "key-contended", "n2", key='table:stock {"id":{"S":"a"}}')
 
 
 @raft_only

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | read the body, find the user, send the response | `service`, `authentication` |
 //! | parse the parameters of items, with their expressions | `parameters`, `legacy` |
-//! | read and write items | `reads`, `writes`, `transactions`, `reply` |
+//! | read and write items | `reads`, `writes`, `transactions`, `reply`, `contention` |
 //! | define tables | `tables`, `settings`, `description` |
 //!
 //! # Invariants
@@ -16,6 +16,7 @@
 //! SDKs and other programs against real nodes, and compares responses with those of two other servers.
 
 mod authentication;
+mod contention;
 mod description;
 mod error;
 mod legacy;

@@ -77,7 +77,7 @@ pub(crate) struct Call<'a> {
     /// The region that the client believes in. It only appears in ARNs.
     pub(crate) region: String,
     user: Access,
-    frontend: &'a Frontend,
+    pub(crate) frontend: &'a Frontend,
     seen: &'a Seen,
 }
 

@@ -3,6 +3,7 @@
 //! This module parses the request, and words the response. In between, [`Tables::run`](synod_table_server::Tables::run) checks the
 //! user's rights, and [`Session::write`](synod_table_rules::Session::write) commits: read on in `commit.rs` of `synod-table-rules`.
 
+use crate::contention;
 use crate::error::{Error, Result};
 use crate::limits::TOKEN_CHARS_MAX;
 use crate::parameters::{CollectionMetrics, Few, Parameters, required, unsupported};
@@ -42,7 +43,9 @@ pub(crate) async fn write_items(call: &Call<'_>, request: TransactWriteItems) ->
     let needs = needs_to_write(&writes);
     let writing =
         call.tables.run(&user, &needs, |session| session.write(&writes, token.as_deref()));
-    let written = writing.await.map_err(|error| error_of_transaction(error, writes.len()))?;
+    let written = writing.await;
+    contention::report(call, &writes, written.as_ref().err());
+    let written = written.map_err(|error| error_of_transaction(error, writes.len()))?;
 
     let detail = request.return_consumed_capacity.unwrap_or_default();
     let capacity = consumed_capacity(detail, &writes, &written);

@@ -1,5 +1,6 @@
 //! The operations that write single items, and batches of them.
 
+use crate::contention;
 use crate::error::{Error, Result};
 use crate::legacy;
 use crate::limits::BATCH_WRITES_MAX;
@@ -91,11 +92,10 @@ async fn single(call: &Call<'_>, mut request: Parameters, kind: Kind) -> Result<
     let returns_on_failure = write.change.returns_items;
     write.change.returns_items |= returned != ReturnValues::None;
     let writes = std::slice::from_ref(&write);
-    let written = match call
-        .tables
-        .run(&call.user([&write.table]), &needs_to_write(writes), |it| it.write(writes, None))
-        .await
-    {
+    let (user, needs) = (call.user([&write.table]), needs_to_write(writes));
+    let written = call.tables.run(&user, &needs, |it| it.write(writes, None)).await;
+    contention::report(call, writes, written.as_ref().err());
+    let written = match written {
         Err(TableError::Cancelled(mut reasons)) => {
             let item = match reasons.pop().flatten() {
                 Some(Reason::Invalid(text)) => return Err(Invalid(text).into()),
