@@ -109,6 +109,8 @@ def test_a_restart_takes_the_installed_binary(run: Run) -> None:
 
         install("echo 'error: it is broken' >&2; exit 2")
         eventually(lambda: expect("it is broken" in cluster.attempt("cluster", "restart").stderr, "it is not refused"))
+        install(f'exec {cluster.synod} "$@" --files-key-file=lost')
+        assert "--files-key-file lost" in cluster.attempt("cluster", "restart").stderr
         install(f'echo "$2" >> starts; exec {cluster.synod} "$@"')
         restarted = cluster.read("cluster", "restart", "--pause=0")
         assert sorted(it["name"] for it in restarted) == cluster.members

@@ -19,6 +19,16 @@ pub(crate) fn node_in(directory: &Path) -> Option<String> {
     identity_in(directory).map(|identity| identity.name)
 }
 
+/// Refuses a directory with the data of a node of another name.
+pub(crate) fn check_owner(directory: &Path, name: &str) -> Result<(), String> {
+    match node_in(directory) {
+        Some(owner) if owner != name => {
+            Err(format!("{} belongs to node {owner}, not {name}", directory.display()))
+        }
+        _ => Ok(()),
+    }
+}
+
 /// Returns whether `directory` has the data of a node that belongs to a cluster.
 pub fn has_cluster(directory: &Path) -> bool {
     identity_in(directory).is_some_and(|identity| identity.bootstrap.is_some())

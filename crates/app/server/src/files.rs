@@ -75,6 +75,12 @@ impl FilesFlags {
         }
     }
 
+    /// The keys of `--files-key-file`, or none.
+    pub(crate) fn master_keys(&self, data_directory: &Path) -> Result<MasterKeys, Failed> {
+        let keys = self.files_key_file.as_ref().map(|file| read_master_keys(file, data_directory));
+        Ok(keys.transpose().map_err(Failed::cannot_start)?.unwrap_or_default())
+    }
+
     /// Starts the service of a node with this data directory.
     pub(crate) async fn start(
         &self,
@@ -83,9 +89,8 @@ impl FilesFlags {
         access_control: AccessControl,
         threads: &ServiceThreads,
     ) -> Result<FilesService, Failed> {
-        let keys = self.files_key_file.as_ref().map(|file| read_master_keys(file, data_directory));
         let options = FilesOptions {
-            master_keys: keys.transpose().map_err(Failed::cannot_start)?.unwrap_or_default(),
+            master_keys: self.master_keys(data_directory)?,
             retention_max: self.files_retention_max.unwrap_or(RETENTION_MAX_DEFAULT),
             reserve_bytes: self.files_reserve_bytes,
             disks: self.files_disks.clone(),

@@ -126,11 +126,16 @@ pub fn run_with(flags: StartFlags, warnings: &[String], services: &[ServiceEntry
 
 /// Reads the files that a start needs, and prints the release if they are in order.
 fn check(plan: &Plan) -> ExitCode {
-    let of_sagas = plan.sagas.check_tls().map_err(exit::Failed::cannot_start);
-    if let Err(exit::Failed { exit, text }) = of_sagas.and_then(|()| port_tls::PortTls::load(plan))
-    {
+    if let Err(exit::Failed { exit, text }) = check_files(plan) {
         return fail(exit, &text);
     }
     println!("{}", env!("CARGO_PKG_VERSION"));
     ExitCode::SUCCESS
+}
+
+fn check_files(plan: &Plan) -> Result<(), exit::Failed> {
+    directory::check_owner(&plan.data_directory, &plan.name).map_err(exit::Failed::cannot_start)?;
+    plan.files.master_keys(&plan.data_directory)?;
+    plan.sagas.check_tls().map_err(exit::Failed::cannot_start)?;
+    port_tls::PortTls::load(plan).map(drop)
 }
