@@ -59,6 +59,9 @@ listen-s3-urls = \"https://127.0.0.1:4\"
 listen-kafka-urls = \"https://127.0.0.1:5\"
 ";
 
+/// The least limit for the size of requests. With less, not even the request that raises it again might fit.
+const REQUEST_BYTES_MIN: usize = 1024;
+
 /// Whether `synod config` can set this flag.
 #[must_use]
 pub fn is_shared(flag: &str) -> bool {
@@ -202,7 +205,14 @@ pub fn check_flags(settings: &Settings) -> Result<(), String> {
         }
         text += &line(name, value);
     }
-    config_file::plan(Path::new("settings"), &text).map(drop)
+    let limits = config_file::plan(Path::new("settings"), &text)?.limits;
+    if limits.request_bytes_max < REQUEST_BYTES_MIN || limits.txn_operations_max == 0 {
+        return Err(format!(
+            "the cluster would refuse almost every request: max-request-bytes must be at least \
+             {REQUEST_BYTES_MIN}, and max-txn-ops at least 1"
+        ));
+    }
+    Ok(())
 }
 
 #[cfg(test)]
@@ -247,6 +257,8 @@ mod tests {
         assert!(check(&["heartbeat-interval=500", "election-timeout=1000"]).is_err());
         for line in [
             "max-txn-ops=many",
+            "max-txn-ops=0",
+            "max-request-bytes=10",
             "auto-compaction-mode=daily",
             "cert-hosts=ü.internal",
             "service-name=https://a",

@@ -135,7 +135,12 @@ impl SettingCalls {
         let refusal = |why: String| invalid(&format!("{name} stays as it is: {why}"));
         if let Some(value) = value {
             check_form(value).and_then(|()| check_live_setting(name, value)).map_err(refusal)?;
-            self.check_certified(name, value).await?.map_err(refusal)?;
+            if CERTIFIED.contains(&name) {
+                // Otherwise the CA would be blamed for what is no host at all.
+                let alone = Settings::of_lines([format!("{name}={value}")]);
+                (rules.check_flags)(&alone).map_err(refusal)?;
+                self.check_certified(name, value).await?.map_err(refusal)?;
+            }
         }
         let decide = |meta: &Reader| {
             let mut settings = Settings::read(meta).map_err(unreadable)?;
@@ -160,9 +165,6 @@ impl SettingCalls {
             let own = "this cluster has no built-in CA: add the hosts to your own certificates";
             return Ok(if name == CERTIFIED[0] { Err(own.to_owned()) } else { Ok(()) });
         };
-        if !CERTIFIED.contains(&name) {
-            return Ok(Ok(()));
-        }
         let record = setup.status().await.map_err(crate::setup::status_of)?.record;
         let check = |host: &str| match record.constraints_against(host) {
             None => Ok(()),
