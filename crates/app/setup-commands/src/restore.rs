@@ -11,12 +11,16 @@ use crate::{Machine, Summary, incomplete};
 use std::pin::Pin;
 use synod_cli::Global;
 use synod_cli::problem::Problem;
-use synod_server::settings::Settings;
+use synod_server::settings::{Settings, SettingsFile};
 use synod_setup::{CLUSTER_KEY, ClusterRecord, Error, Moment, NameConstraints, Port};
 
 /// The CAs and settings in a backup.
 #[derive(Debug)]
-pub struct SavedSetup(ClusterRecord);
+pub struct SavedSetup {
+    record: ClusterRecord,
+    /// Those that the node adds to the cluster's settings at its first start.
+    first_settings: Settings,
+}
 
 impl SavedSetup {
     /// New CAs for a backup that has none, and the settings of `synod init` that are not among its `saved` ones.
@@ -27,17 +31,15 @@ impl SavedSetup {
         let names = NameConstraints::of(&[]).map_err(incomplete)?;
         let mut defaults = Settings::of_lines(shared_defaults(machine.data_directory()));
         defaults.0.retain(|name, _| saved.get(name).is_none());
-        let settings = defaults.lines();
-        ClusterRecord::generate(names, settings, Moment::now().seconds)
-            .map(Self)
-            .map_err(incomplete)
+        let record = ClusterRecord::generate(names, Vec::new(), Moment::now().seconds);
+        Ok(Self { record: record.map_err(incomplete)?, first_settings: defaults })
     }
 
     /// Whether the restored cluster would call services that the operator has not named for this machine.
     #[must_use]
     pub fn passes_on_outside_addresses(&self, flags: &crate::MachineFlags) -> bool {
         let names_services = |setting: &String| setting.starts_with("saga-urls=");
-        self.0.settings.iter().any(names_services) && !flags.set.iter().any(names_services)
+        self.record.settings.iter().any(names_services) && !flags.set.iter().any(names_services)
     }
 
     /// Reads the records that the cluster had below `setup/`, with their whole keys. Returns `None` if it had no built-in CAs.
@@ -48,8 +50,9 @@ impl SavedSetup {
         records: &[(K, V)],
     ) -> Result<Option<Self>, Problem> {
         let found = records.iter().find(|(key, _)| key.as_ref() == CLUSTER_KEY.as_bytes());
-        let decoded = found.map(|(_, value)| ClusterRecord::decode(value.as_ref()).map(Self));
-        decoded.transpose().map_err(|error| Problem::Refused(error.to_string()))
+        let decoded = found.map(|(_, value)| ClusterRecord::decode(value.as_ref()));
+        let record = decoded.transpose().map_err(|error| Problem::Refused(error.to_string()))?;
+        Ok(record.map(|record| Self { record, first_settings: Settings::default() }))
     }
 }
 
@@ -59,7 +62,7 @@ impl SavedSetup {
 /// Clients keep their CA file, unless that CA may not sign for this machine. The cluster then gets a new one, and the summary says so.
 pub fn finish<'a>(
     machine: &'a Machine,
-    SavedSetup(saved): SavedSetup,
+    SavedSetup { record: saved, first_settings }: SavedSetup,
     global: &'a Global,
 ) -> Pin<Box<dyn Future<Output = Result<Summary, Problem>> + 'a>> {
     Box::pin(async move {
@@ -74,6 +77,8 @@ pub fn finish<'a>(
         let pki = machine.directories.pki();
         install::create_directory(pki.path(), PRIVATE_DIRECTORY)?;
         pki.save_mirror(&record).map_err(incomplete)?;
+        let first_file = SettingsFile::first_in(machine.data_directory());
+        first_file.write(&first_settings).map_err(incomplete)?;
         install::configure(&machine, &record.trusted(Port::Clients).concat())?;
         let mut summary = launch(&machine, global).await?;
         if !keeps_ca {
