@@ -77,7 +77,7 @@ fn no_other_member_may_go_while_one_lacks_chunks() {
         let warns = String::from_utf8_lossy(&status.stderr).contains("n3 is not complete");
         (warns && status.status.success()).then_some(())
     });
-    assert!(cluster.nodes[2].stop().said.contains("no space above the reserve"));
+    assert!(cluster.nodes[2].stop().said.contains("no disk has space above the reserve"));
 
     launch(&mut cluster, 2, &[EMPTY]);
     until_readiness(&cluster, 2, "[+]complete ok");
