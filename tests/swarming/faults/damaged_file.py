@@ -5,7 +5,7 @@ import random
 from collections.abc import Iterator
 
 from tests.harness import damage
-from tests.harness.cluster import CANNOT_START
+from tests.harness.cluster import CANNOT_START, DISK_FAILED
 from tests.swarming.machines import LOST_CODES
 from tests.swarming.parts import Effect, Fault
 from tests.swarming.world import World
@@ -31,6 +31,9 @@ class DamagedFile(Fault):
                 how(directory / file)
             if file.parts[0] == "pki":
                 machines.excuses[name].add(CANNOT_START)
+            if "index" in file.parts:
+                # The index of chunks is rebuilt by a restart.
+                machines.excuses[name].add(DISK_FAILED)
             if file.parts[0] == "log":
                 world.is_beyond_fault_model = True
         yield Effect(f"{how.__name__} {file} of {name}, which {'is down' if is_down else 'runs'}", frozenset([name]))

@@ -44,8 +44,8 @@ impl fmt::Display for IndexError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "its index is unusable ({}); if this repeats, stop the node and remove the directory \
-             chunks/index, which the next start rebuilds from the segments",
+            "its index is unusable ({}); a damaged index is rebuilt from the segments when it is next \
+             opened, and so is one whose directory you remove",
             self.0
         )
     }

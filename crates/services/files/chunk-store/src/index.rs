@@ -18,7 +18,10 @@ use layout::{
 };
 use std::ops::Bound;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use synod_storage::{Engine, KeyBounds, WriteBatch};
+use synod_storage::{Engine, EngineError, KeyBounds, WriteBatch};
+
+/// The engine's note that has the next start rebuild the index. A start reads too little of it to find the damage again.
+const DAMAGE_NOTE: &str = "damaged";
 
 /// Any thread may read the index, but only the store's writer changes it.
 #[derive(Debug)]
@@ -30,6 +33,9 @@ pub(crate) struct Index {
 
 impl Index {
     pub(crate) fn open(engine: Arc<dyn Engine>) -> Result<Self, Failure> {
+        if engine.read_note(DAMAGE_NOTE).is_some() {
+            return Err(IndexError("it was found damaged while in use".to_owned()).into());
+        }
         let stored = engine.view().get(SUMMARY_KEY).map_err(IndexError::from)?;
         let summary = stored.map(Summary::decode).transpose()?.unwrap_or_default();
         Ok(Self { engine, summary: Mutex::new(summary) })
@@ -67,7 +73,7 @@ impl Index {
         self.engine
             .view()
             .scan(segment_bounds())
-            .map(|item| decode_segment_number(&item?.0))
+            .map(|item| decode_segment_number(&self.checked(item)?.0))
             .collect()
     }
 
@@ -83,7 +89,7 @@ impl Index {
     pub(crate) fn set_bookmark(&self, name: Option<ChunkName>) -> Result<(), IndexError> {
         let value = name.map(|name| Bytes::copy_from_slice(&name.0));
         let changes = vec![(Bytes::from_static(BOOKMARK_KEY), value)];
-        Ok(self.engine.write(WriteBatch { changes, ..WriteBatch::default() })?)
+        self.checked(self.engine.write(WriteBatch { changes, ..WriteBatch::default() }))
     }
 
     /// Adds durable records of one segment whose names are not in the index, and notes that it covers
@@ -129,7 +135,7 @@ impl Index {
         let mut batch = WriteBatch::default();
         marks.iter().for_each(|record| batch.remove(mark_key(record)));
         segments.iter().for_each(|number| batch.remove(segment_key(*number)));
-        Ok(self.engine.write(batch)?)
+        self.checked(self.engine.write(batch))
     }
 
     pub(crate) fn unflushed_bytes(&self) -> u64 {
@@ -137,24 +143,33 @@ impl Index {
     }
 
     pub(crate) fn flush(&self) -> Result<(), IndexError> {
-        Ok(self.engine.flush()?)
+        self.checked(self.engine.flush())
     }
 
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, IndexError> {
-        Ok(self.engine.view().get(key)?)
+        self.checked(self.engine.view().get(key))
     }
 
     fn records(&self, bounds: KeyBounds, limit: usize) -> Result<Vec<Record>, IndexError> {
         let view = self.engine.view();
         let items = view.scan(bounds).take(limit);
-        items.map(|item| item.map(|(key, value)| decode_record(&key, value))?).collect()
+        let decode = |(key, value): (Bytes, Bytes)| decode_record(&key, value);
+        items.map(|item| self.checked(item).and_then(decode)).collect()
     }
 
     fn write(&self, mut batch: WriteBatch, summary: Summary) -> Result<(), IndexError> {
         batch.put(SUMMARY_KEY, summary.encode());
-        self.engine.write(batch)?;
+        self.checked(self.engine.write(batch))?;
         *self.lock_summary() = summary;
         Ok(())
+    }
+
+    /// Passes on a result of the engine, and leaves a note if it shows damage.
+    fn checked<T>(&self, result: Result<T, EngineError>) -> Result<T, IndexError> {
+        if result.is_err() && self.engine.damage().is_some() {
+            self.engine.write_note(DAMAGE_NOTE, b"");
+        }
+        Ok(result?)
     }
 
     fn lock_summary(&self) -> MutexGuard<'_, Summary> {

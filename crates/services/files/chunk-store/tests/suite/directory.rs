@@ -2,6 +2,7 @@
 
 use crate::support::{PAGE, assert_holds, chunk, name, read_whole, segment_path, store_all};
 use std::fs;
+use std::ops::Bound;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Barrier;
@@ -69,6 +70,27 @@ fn an_index_that_is_lost_or_unreadable_is_rebuilt() {
         }
         assert!(!directory.path().join("index.old").exists());
     }
+}
+
+#[test]
+fn damage_that_a_start_does_not_see_is_gone_after_the_next_one() {
+    let directory = tempfile::tempdir().unwrap();
+    let chunks: Vec<_> = (1..=2000).map(|number| chunk(number, 10)).collect();
+    let mut store = ChunkStore::open_directory(directory.path()).unwrap();
+    store_all(&mut store, &chunks);
+    store.close().unwrap();
+    let tables = files_below(&directory.path().join("index/tables"));
+    let table = tables.iter().max_by_key(|table| fs::metadata(table).unwrap().len()).unwrap();
+    let mut bytes = fs::read(table).unwrap();
+    let middle = bytes.len() / 3;
+    bytes[middle] ^= 1;
+    fs::write(table, bytes).unwrap();
+
+    let store = ChunkStore::open_directory(directory.path()).unwrap();
+    let listed = store.reader().list(Bound::Unbounded, Bound::Unbounded, usize::MAX);
+    assert!(matches!(listed, Err(ReadError::Failed(_))), "the start has seen the damage");
+    drop(store);
+    assert_holds(&ChunkStore::open_directory(directory.path()).unwrap(), &chunks);
 }
 
 #[test]
