@@ -43,6 +43,8 @@
 //! `tests/storage.rs` uses the files of a real node, and `tests/traps/` demonstrates unexpected behaviour of Ballista 55.
 //! The system tests in `tests/compute/` check real clusters beside DuckDB and Hadoop.
 
+// The futures of requests and jobs nest more deeply than the compiler's default allows.
+#![recursion_limit = "256"]
 #![cfg(feature = "engine")]
 
 mod caller;
