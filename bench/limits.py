@@ -17,7 +17,7 @@ import statistics
 import sys
 import time
 
-sys.path[0] = str(pathlib.Path(__file__).resolve().parents[1])
+sys.path[:1] = [str(pathlib.Path(__file__).resolve().parents[1] / it) for it in ("", "sdk/python/src")]
 
 from tests.cluster.floods import CLIENTS, NODE, PORTS, App, Request, application, flooding, prepare
 from tests.harness import cargo
