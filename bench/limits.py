@@ -4,8 +4,8 @@
     bench/limits.py --directory DIRECTORY [PROTOCOL...]
 
 The other user puts keys through the same one of three nodes, right before the flood and during it. The row `s3-bytes`
-floods with uploads under a limit of bytes. What limits cost a cluster that has none is a difference between builds:
-see bench/compare_builds.py.
+floods with uploads under a limit of bytes. What limits cost a cluster that has none is in
+bench/accounting.py.
 """
 
 import argparse
