@@ -5,6 +5,7 @@ use crate::limits::DECOMPRESSED_BYTES_MAX;
 use crate::settings::Settings;
 use bytes::Bytes;
 use synod_kafka_wire::ErrorCode;
+use synod_kafka_wire::produce::BatchIndexAndErrorMessage;
 use synod_kafka_wire::records::{self, BadBatch, Scanned};
 use synod_mvcc::{Reader, StoredBatch};
 use synod_partitions::{Batch, InvalidBatch, PartitionId};
@@ -14,6 +15,8 @@ const NO_TIMESTAMP: i64 = -1;
 
 /// How much a search for a timestamp reads at a time. Nearly always the first batch has it.
 const SEARCH_BYTES: usize = 64 << 10;
+
+const NO_KEY: &str = "a message has no key, which a topic with cleanup.policy=compact requires";
 
 /// Whether [`accept`] may have to decompress these bytes, which takes long.
 #[must_use]
@@ -42,6 +45,38 @@ pub fn accept(bytes: Bytes, settings: &Settings, now_ms: i64) -> Result<Batch, E
     // Some clients leave out the largest timestamp.
     let is_right = batch.max_timestamp_ms() == newest && !batch.has_append_time();
     Ok(if is_right { batch } else { batch.with_max_timestamp(newest, false) })
+}
+
+/// The first `count_max` records that [`accept`] refuses for their key or their timestamp. A producer fails the other records of
+/// the batch with another error, so that its program can send those again.
+#[must_use]
+pub fn record_errors(
+    bytes: &Bytes,
+    settings: &Settings,
+    now_ms: i64,
+    count_max: usize,
+) -> Vec<BatchIndexAndErrorMessage> {
+    let reason = |Scanned { timestamp, has_key, .. }| {
+        if !has_key && settings.compacts() {
+            return Some(NO_KEY.to_owned());
+        }
+        if settings.has_append_time() {
+            return None;
+        }
+        check_timestamps((timestamp, timestamp), settings, now_ms).err().map(|error| error.text)
+    };
+    let (mut errors, mut batch_index) = (Vec::new(), 0);
+    let scanned = records::scan(bytes, DECOMPRESSED_BYTES_MAX, |record| {
+        if errors.len() < count_max
+            && let Some(text) = reason(record)
+        {
+            let batch_index_error_message = Some(text);
+            errors.push(BatchIndexAndErrorMessage { batch_index, batch_index_error_message });
+        }
+        batch_index += 1;
+    });
+    // A batch that cannot be read is invalid as a whole.
+    if scanned.is_ok() { errors } else { Vec::new() }
 }
 
 fn invalid(reason: InvalidBatch) -> Error {
@@ -87,8 +122,7 @@ fn check_records(batch: &Batch, settings: &Settings) -> Result<(i64, i64), Error
         return Err(Error::new(ErrorCode::INVALID_RECORD, text));
     }
     if !have_keys && settings.compacts() {
-        let text = "a message has no key, which a topic with cleanup.policy=compact requires";
-        return Err(Error::new(ErrorCode::INVALID_RECORD, text));
+        return Err(Error::new(ErrorCode::INVALID_RECORD, NO_KEY));
     }
     let bytes_max = settings.record_bytes_max();
     if batch.is_compressed() && largest as u64 > bytes_max {

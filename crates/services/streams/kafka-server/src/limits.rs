@@ -156,3 +156,6 @@ pub(crate) const COMMIT_WAIT: Duration = Duration::from_secs(2);
 
 /// After such a wait has failed, requests skip it for this long, unless the default key space has a leader again.
 pub(crate) const COMMIT_WAIT_PAUSE: Duration = Duration::from_secs(30);
+
+/// The invalid records that one response to Produce names: a full batch of librdkafka. Their texts take about 2 MB.
+pub(crate) const RECORD_ERRORS_MAX: usize = 10_000;

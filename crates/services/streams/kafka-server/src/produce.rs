@@ -2,6 +2,7 @@
 
 use crate::append_queue::{AppendQueues, Appended, Queued};
 use crate::errors::{fields, no_space};
+use crate::limits::RECORD_ERRORS_MAX;
 use crate::transactions::{self, Admission};
 use crate::{Call, refusals};
 use bytes::Bytes;
@@ -14,8 +15,8 @@ use synod_kafka_rules::{Error, batches};
 use synod_kafka_wire::ErrorCode;
 use synod_kafka_wire::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
 use synod_kafka_wire::produce::{
-    PartitionProduceData, PartitionProduceResponse, ProduceRequest, ProduceResponse,
-    TopicProduceResponse,
+    BatchIndexAndErrorMessage, PartitionProduceData, PartitionProduceResponse, ProduceRequest,
+    ProduceResponse, TopicProduceResponse,
 };
 use synod_partitions::Batch;
 use tokio::sync::oneshot;
@@ -24,7 +25,20 @@ use tokio::sync::oneshot;
 const ZSTD_FROM: i16 = 7;
 
 /// A batch in its queue, and its time of arrival if that replaces its timestamps.
-type Begun = Result<(oneshot::Receiver<Appended>, Option<i64>), Error>;
+type Begun = Result<(oneshot::Receiver<Appended>, Option<i64>), Refusal>;
+
+/// Why a batch was not queued.
+struct Refusal {
+    error: Error,
+    /// The records that are to blame, if single ones are.
+    records: Vec<BatchIndexAndErrorMessage>,
+}
+
+impl From<Error> for Refusal {
+    fn from(error: Error) -> Self {
+        Self { error, records: Vec::new() }
+    }
+}
 
 /// Checks and queues the batches of a request. The future yields the response.
 pub(crate) async fn begin(
@@ -34,6 +48,7 @@ pub(crate) async fn begin(
 ) -> impl Future<Output = ProduceResponse> + use<> {
     let (mut topics, mut is_current) = (Vec::new(), false);
     let mut admission = Admission::new(request.transactional_id);
+    let mut record_errors_left = RECORD_ERRORS_MAX;
     for data in request.topic_data {
         let topic = match request.acks {
             -1..=1 => call.topic(&data.name, TopicUse::Write, &mut is_current).await,
@@ -46,7 +61,12 @@ pub(crate) async fn begin(
             let sequence =
                 partition.records.clone().and_then(|it| Batch::stored(it).ok()?.sequence());
             let resumes = id.zip(sequence).is_some_and(|(id, it)| call.streams.may_resume(id, it));
-            let queued = queue(call, &topic, partition, resumes, (queues, &mut admission)).await;
+            let mut queued =
+                queue(call, &topic, partition, resumes, (queues, &mut admission)).await;
+            if let Err(refusal) = &mut queued {
+                refusal.records.truncate(record_errors_left);
+                record_errors_left -= refusal.records.len();
+            }
             if let (Err(_), Some(id)) = (&queued, id) {
                 queues.refused.add(id, sequence);
             }
@@ -69,14 +89,26 @@ pub(crate) async fn begin(
     }
 }
 
-async fn accept(call: &Call, topic: &Arc<Topic>, bytes: Bytes) -> Result<Batch, Error> {
+async fn accept(call: &Call, topic: &Arc<Topic>, bytes: Bytes) -> Result<Batch, Refusal> {
     let now_ms = call.streams.clock().stamp_ms().await.cast_signed();
     if !batches::is_compressed(&bytes) {
-        return batches::accept(bytes, &topic.settings, now_ms);
+        return check(&bytes, topic, now_ms);
     }
     let topic = Arc::clone(topic);
-    let job = move || batches::accept(bytes, &topic.settings, now_ms);
+    let job = move || check(&bytes, &topic, now_ms);
     call.streams.0.decompressions.run(job).await
+}
+
+fn check(bytes: &Bytes, topic: &Topic, now_ms: i64) -> Result<Batch, Refusal> {
+    batches::accept(bytes.clone(), &topic.settings, now_ms).map_err(|error| {
+        let records = match error.code {
+            ErrorCode::INVALID_RECORD | ErrorCode::INVALID_TIMESTAMP => {
+                batches::record_errors(bytes, &topic.settings, now_ms, RECORD_ERRORS_MAX)
+            }
+            _ => Vec::new(),
+        };
+        Refusal { error, records }
+    })
 }
 
 async fn queue(
@@ -94,13 +126,11 @@ async fn queue(
     call.streams.finish_commits(&[(partition, group)]).await;
     let batch = accept(call, &topic, data.records.unwrap_or_default()).await?;
     if batch.is_zstd() && call.header.version < ZSTD_FROM {
-        return Err(Error::new(
-            ErrorCode::UNSUPPORTED_COMPRESSION_TYPE,
-            "zstd needs version 7 of Produce",
-        ));
+        let text = "zstd needs version 7 of Produce";
+        return Err(Error::new(ErrorCode::UNSUPPORTED_COMPRESSION_TYPE, text).into());
     }
     if !call.access.has_space_for_appends(group) {
-        return Err(no_space());
+        return Err(no_space().into());
     }
     call.streams.check_quota(&topic).await?;
     let transaction = admission.admit(call, partition, &batch).await?;
@@ -127,13 +157,13 @@ async fn queue(
 }
 
 async fn finish(index: i32, begun: Begun) -> PartitionProduceResponse {
-    let ((result, start), append_time_ms) = match begun {
+    let ((result, start), append_time_ms, record_errors) = match begun {
         Ok((appended, append_time_ms)) => {
             let lost =
                 |_| (Err(Error::new(ErrorCode::REQUEST_TIMED_OUT, "the node is stopping")), None);
-            (appended.await.unwrap_or_else(lost), append_time_ms)
+            (appended.await.unwrap_or_else(lost), append_time_ms, Vec::new())
         }
-        Err(error) => ((Err(error), None), None),
+        Err(Refusal { error, records }) => ((Err(error), None), None, records),
     };
     let (error_code, error_message) = fields(&result);
     PartitionProduceResponse {
@@ -142,7 +172,7 @@ async fn finish(index: i32, begun: Begun) -> PartitionProduceResponse {
         base_offset: result.unwrap_or(-1),
         log_append_time_ms: append_time_ms.unwrap_or(-1),
         log_start_offset: start.unwrap_or(-1),
-        record_errors: Vec::new(),
+        record_errors,
         error_message,
     }
 }
