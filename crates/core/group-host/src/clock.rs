@@ -3,6 +3,10 @@
 use std::time::{Duration, Instant as Monotonic};
 use synod_consensus::Instant;
 
+/// What the clock shows at the start, so that [`Clock::ago`] can go back by twice the longest election timeout. It is a multiple of
+/// the intervals of heartbeats and checks, which therefore stay aligned.
+const AT_START: Duration = Duration::from_secs(120);
+
 /// Gives the time to components that do no IO. Copies agree.
 #[derive(Clone, Copy, Debug)]
 pub struct Clock {
@@ -10,7 +14,7 @@ pub struct Clock {
 }
 
 impl Clock {
-    /// Starts at zero.
+    /// Starts at [`AT_START`].
     pub(crate) fn start() -> Self {
         Self { start: Monotonic::now() }
     }
@@ -18,7 +22,12 @@ impl Clock {
     /// Now.
     #[inline]
     pub fn now(&self) -> Instant {
-        Instant::default().after(self.start.elapsed())
+        Instant::default().after(AT_START + self.start.elapsed())
+    }
+
+    /// The instant that lies `duration` in the past, which may be before the start.
+    pub(crate) fn ago(&self, duration: Duration) -> Instant {
+        Instant::default().after((AT_START + self.start.elapsed()).saturating_sub(duration))
     }
 
     /// How long until `instant`; `None` if it never comes.

@@ -10,7 +10,7 @@ use crate::random;
 use crate::recording::Recording;
 use crate::shared_status::CoreStatus;
 use std::sync::Arc;
-use synod_consensus::{Config, GroupId, LogIndex};
+use synod_consensus::{Config, EntryKind, GroupId, Instant, LogIndex};
 use synod_group::GroupConfig;
 use synod_group::recording::{InitialState, RecordedGroup};
 use synod_mvcc::{Keeper, KeySpace};
@@ -49,7 +49,8 @@ impl OpenGroup {
         let recording = recording.map(|at| Recording::begin(at, config.incarnation, group));
         let recording = recording.transpose().map_err(HostError::Recording)?;
         let config = GroupConfig { returns, ..group_config(config, group)? };
-        let opening = InitialState { config, log, applied, started: clock.now() };
+        let started = start_of_election_timer(&config.consensus, &log, clock);
+        let opening = InitialState { config, log, applied, started };
         let recorded = RecordedGroup::begin(&opening, recording.is_some());
         let status = CoreStatus::of(recorded.group());
         let machine = StateMachine::new(group, (engine, generation), key_space, keeper, status);
@@ -57,6 +58,14 @@ impl OpenGroup {
         let core = CoreGroup::new(recorded, recording, machine.shared());
         Ok(Self { generation, machine, core })
     }
+}
+
+/// A replica waits one to two election timeouts for a leader. A group's only member can hear from none, so it starts with an expired
+/// timer and campaigns at once.
+fn start_of_election_timer(config: &Config, log: &GroupLog, clock: Clock) -> Instant {
+    let was_alone = log.snapshot.membership.stores().eq([config.store]);
+    let has_changed = log.entries.iter().any(|entry| entry.kind == EntryKind::Membership);
+    if was_alone && !has_changed { clock.ago(2 * config.election_timeout) } else { clock.now() }
 }
 
 /// A key space with its engine.

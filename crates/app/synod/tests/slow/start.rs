@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
+use crate::common::cluster::Cluster;
 use std::io::{BufRead, BufReader, Read};
 use std::net::TcpListener;
 use std::os::unix::ffi::OsStringExt;
@@ -181,15 +182,27 @@ fn member_arguments(directory: &TempDir) -> Vec<String> {
     arguments
 }
 
-/// Even a node without others waits for a leader at first.
 #[test]
 fn nobody_leads_before_the_election_timeout_is_over() {
+    let mut cluster = Cluster::plan("raft", &["n1", "n2"]);
+    let begun = Instant::now();
+    for number in 0..cluster.nodes.len() {
+        let mut arguments = cluster.arguments(number);
+        arguments.push("--election-timeout=2000".to_owned());
+        cluster.launch_with(number, &arguments);
+    }
+    cluster.nodes[0].process().wait_for("ready ");
+    assert!(begun.elapsed() >= Duration::from_secs(2), "{:?}", begun.elapsed());
+}
+
+#[test]
+fn a_node_without_others_leads_without_waiting_for_the_election_timeout() {
     let directory = tempfile::tempdir().unwrap();
-    let timeout = "--election-timeout=2000".to_owned();
+    let timeout = "--election-timeout=50000".to_owned();
     let begun = Instant::now();
     let mut node = Running::start(&[&member_arguments(&directory)[..], &[timeout]].concat());
     node.line("ready ");
-    assert!(begun.elapsed() >= Duration::from_secs(2), "{:?}", begun.elapsed());
+    assert!(begun.elapsed() < Duration::from_secs(50), "{:?}", begun.elapsed());
     assert_eq!(node.stop(), Some(0));
 }
 
