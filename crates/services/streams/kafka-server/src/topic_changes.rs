@@ -80,6 +80,24 @@ impl Streams {
         .await
     }
 
+    /// Replaces a topic by what `change` makes of it, given all topics and the data groups for new partitions.
+    ///
+    /// # Errors
+    /// There is no such topic, `change` fails, the user may not manage it, or the cluster cannot do it now.
+    pub async fn alter_topic(
+        &self,
+        user: &Access,
+        name: &str,
+        change: impl Fn(&Topic, &Topics, &[GroupId]) -> Result<Topic, Error> + Sync,
+    ) -> Result<Topic, Error> {
+        let alter = |topics: &Topics, groups: &[GroupId]| {
+            let topic = change(topics.existing(name)?, topics, groups)?;
+            let command = topics.store(&topic);
+            Ok((topic, Some(command)))
+        };
+        self.change_topic(user, (name, TopicUse::Manage), &alter).await
+    }
+
     /// Deletes a topic with its messages and offsets. With an `id`, only if it still is that topic.
     ///
     /// # Errors
