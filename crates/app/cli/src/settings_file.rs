@@ -38,17 +38,17 @@ pub fn read(file: &Path) -> Result<String, String> {
 
 /// Parses the `text` of a file that may have the `known` keys.
 pub fn parse<'a>(file: &'a Path, text: &str, known: &[&str]) -> Result<Vec<Setting<'a>>, String> {
-    let at = |offset: usize, key: String| {
-        let line = 1 + text.bytes().take(offset).filter(|byte| *byte == b'\n').count();
-        Setting { file, line, key, value: String::new() }
+    let at = |offset: usize, key: String| Setting {
+        file,
+        line: line_at(text, offset),
+        key,
+        value: String::new(),
     };
     let table: BTreeMap<Spanned<String>, Value> = toml::from_str(text).map_err(|error| {
         let place = at(error.span().map_or(0, |span| span.start), String::new());
         let typed = text.lines().nth(place.line - 1).unwrap_or_default();
-        if let Some(hidden) = typed.chars().find(|it| *it != '\t' && synod_text::is_hidden(*it)) {
-            let code = u32::from(hidden);
-            return place
-                .error(format!("it has the invisible character U+{code:04X}: type it again"));
+        if let Err(why) = check_visible(typed) {
+            return place.error(why);
         }
         place.error(format!("{}; write each setting once, as key = \"value\"", error.message()))
     })?;
@@ -59,6 +59,18 @@ pub fn parse<'a>(file: &'a Path, text: &str, known: &[&str]) -> Result<Vec<Setti
         Ok(Setting { value, ..place })
     };
     table.into_iter().map(setting).collect()
+}
+
+/// The number of the line that has the byte at `offset`, from 1.
+pub fn line_at(text: &str, offset: usize) -> usize {
+    1 + text.bytes().take(offset).filter(|byte| *byte == b'\n').count()
+}
+
+/// Refuses a line with a character that an editor does not show, as text from a web page may have.
+pub fn check_visible(line: &str) -> Result<(), String> {
+    let is_hidden = |character: &char| *character != '\t' && synod_text::is_hidden(*character);
+    let Some(hidden) = line.chars().find(is_hidden) else { return Ok(()) };
+    Err(format!("it has the invisible character U+{:04X}: type it again", u32::from(hidden)))
 }
 
 /// Refuses a key that is not `known`, and suggests the most similar one.

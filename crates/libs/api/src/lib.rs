@@ -65,6 +65,15 @@ pub mod synod {
         }
     }
 
+    /// Resources that a file declares.
+    pub mod apply {
+        /// Version 1.
+        #[allow(missing_docs, unreachable_pub, unused_qualifications, clippy::all)]
+        pub mod v1 {
+            include!("generated/synod.apply.v1.rs");
+        }
+    }
+
     /// Backups of a cluster.
     pub mod backup {
         /// Version 1.
