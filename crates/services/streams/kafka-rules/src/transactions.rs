@@ -9,6 +9,7 @@
 //! - A producer begins a transaction only after all markers of its last one are written. So a node with an old record takes a
 //!   batch for a transaction that has ended in the partition, and the partition refuses it.
 //! - A request has no effect once its producer has gone on with another coordinator ([`Fence`]).
+//! - After a timeout, a producer adds nothing and commits nothing until it has aborted, or has a new epoch.
 //! - No transaction commits while a backup pins the groups of streams.
 
 mod decide;

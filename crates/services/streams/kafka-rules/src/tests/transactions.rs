@@ -107,7 +107,7 @@ fn only_a_commit_publishes_offsets_and_the_next_transaction_waits_for_the_marker
 }
 
 #[test]
-fn a_new_producer_or_a_timeout_aborts_and_fences() {
+fn a_new_producer_or_an_operator_aborts_and_fences() {
     let mut space = Space::new();
     let old = space.init(None).unwrap();
     space.begin(old, 0);
@@ -125,6 +125,50 @@ fn a_new_producer_or_a_timeout_aborts_and_fences() {
     assert_eq!(space.ask(Request::End(new, true)), Err(ErrorCode::PRODUCER_FENCED));
     space.write_markers();
     assert_eq!(space.visible(), (4, None, false));
+}
+
+/// A producer whose first transaction has timed out.
+fn timed_out() -> (Space, Holder) {
+    let mut space = Space::new();
+    let holder = space.init(None).unwrap();
+    space.begin(holder, 0);
+    assert!(space.apply(&space.id().time_out(106).unwrap()));
+    space.write_markers();
+    (space, holder)
+}
+
+#[test]
+fn after_a_timeout_a_producer_can_only_abort_and_then_goes_on() {
+    let (mut space, holder) = timed_out();
+    let add = Request::AddPartitions(holder, vec![(FIRST, GROUPS[0])]);
+    assert_eq!(space.ask(add), Err(ErrorCode::UNKNOWN_PRODUCER_ID));
+    for request in [Request::AddGroup(holder, "g".into()), Request::End(holder, true)] {
+        assert_eq!(space.ask(request), Err(ErrorCode::PRODUCER_FENCED));
+    }
+    let admitted = TransactionalId::admit(Some(&space.id()), holder, FIRST);
+    assert_eq!(admitted, Err(ErrorCode::PRODUCER_FENCED));
+
+    let ends = [false, false, true].map(|commits| space.ask(Request::End(holder, commits)));
+    assert_eq!(ends, [Ok(holder), Ok(holder), Err(ErrorCode::INVALID_TXN_STATE)]);
+    assert_eq!(space.visible(), (2, None, false));
+    space.begin(holder, 1);
+    space.ask(Request::End(holder, true)).unwrap();
+    space.write_markers();
+    assert_eq!(space.visible(), (4, Some(7), false));
+}
+
+#[test]
+fn after_a_timeout_a_producer_gets_a_new_epoch_unless_it_was_replaced() {
+    let (mut space, old) = timed_out();
+    let new = space.init(Some(old)).unwrap();
+    assert!(new.epoch > old.epoch);
+    assert_eq!(space.init(Some(old)), Ok(new));
+    assert_eq!(space.ask(Request::End(old, false)), Err(ErrorCode::PRODUCER_FENCED));
+
+    let (mut space, old) = timed_out();
+    space.init(None).unwrap();
+    assert_eq!(space.init(Some(old)), Err(ErrorCode::PRODUCER_FENCED));
+    assert_eq!(space.ask(Request::End(old, false)), Err(ErrorCode::PRODUCER_FENCED));
 }
 
 #[test]
@@ -175,7 +219,7 @@ fn limits_hold_and_idle_ids_expire() {
     let mut space = Space::new();
     let init = |timeout_ms| Request::Init { timeout_ms, current: None, unused_producer: 1 };
     assert_eq!(
-        [0, 900_001].map(|it| space.ask(init(it))),
+        [0, -1].map(|it| space.ask(init(it))),
         [Err(ErrorCode::INVALID_TRANSACTION_TIMEOUT); 2]
     );
     let holder = space.init(None).unwrap();

@@ -4,7 +4,7 @@ use super::endings::Ending;
 use super::fence::Fence;
 use super::record::{Holder, Open, PAUSES, State, TransactionalId};
 use crate::groups::{self, Offset, Permit, is_valid_name};
-use crate::limits::{PENDING_OFFSETS_BYTES_MAX, TRANSACTION_TIMEOUT_MS_MAX};
+use crate::limits::PENDING_OFFSETS_BYTES_MAX;
 use crate::service_keys::page;
 use std::collections::BTreeMap;
 use synod_consensus::GroupId;
@@ -89,9 +89,7 @@ fn decide_from(
     now_ms: i64,
 ) -> Result<Step, ReadError> {
     let holder = match request {
-        Request::Init { timeout_ms, .. }
-            if !(1..=TRANSACTION_TIMEOUT_MS_MAX).contains(timeout_ms) =>
-        {
+        Request::Init { timeout_ms: ..=0, .. } => {
             return Ok(Step::Done(Err(ErrorCode::INVALID_TRANSACTION_TIMEOUT)));
         }
         &Request::Init { timeout_ms, current, unused_producer } => {
@@ -107,6 +105,9 @@ fn decide_from(
         | Request::AddOffsets(holder, ..)
         | Request::End(holder, _) => *holder,
     };
+    if let Some(id) = known.as_ref().filter(|id| id.timed_out_holder() == Some(holder)) {
+        return Ok(id.after_timeout(holder, request, now_ms));
+    }
     let id = match TransactionalId::held(known.as_ref(), holder) {
         Ok(id) => id,
         Err(code) => return Ok(Step::Done(Err(code))),
@@ -151,15 +152,41 @@ impl TransactionalId {
     /// The command that aborts its open transaction and fences its producer, unless it has changed since it was read.
     #[must_use]
     pub fn abort(&self, now_ms: i64) -> Option<Command> {
+        self.fence(State::Aborted, now_ms)
+    }
+
+    /// Like [`TransactionalId::abort`], but the producer can go on once it has aborted, too. Needs cluster version 5.
+    #[must_use]
+    pub fn time_out(&self, now_ms: i64) -> Option<Command> {
+        self.fence(State::TimedOut, now_ms)
+    }
+
+    fn fence(&self, state: State, now_ms: i64) -> Option<Command> {
         let holder = Holder { epoch: self.holder.epoch.saturating_add(1), ..self.holder };
-        let next = Self {
-            holder,
-            previous: None,
-            state: State::Aborted,
-            since_ms: now_ms,
-            ..self.clone()
-        };
+        let next = Self { holder, previous: None, state, since_ms: now_ms, ..self.clone() };
         self.transaction().map(|_| Command::Txn(self.close(next)))
+    }
+
+    /// The producer whose transaction has timed out, if no other one has started since.
+    fn timed_out_holder(&self) -> Option<Holder> {
+        let epoch = self.holder.epoch.saturating_sub(1);
+        (self.state == State::TimedOut).then_some(Holder { epoch, ..self.holder })
+    }
+
+    /// Decides on a request of the [`TransactionalId::timed_out_holder`].
+    ///
+    /// Its abort gives it its epoch back, because the response cannot tell it another one. No producer has had the raised epoch,
+    /// and the markers have the old one. So the result is the same as if the producer had aborted in time.
+    fn after_timeout(&self, holder: Holder, request: &Request, now_ms: i64) -> Step {
+        match request {
+            Request::End(_, false) => {
+                let next = Self { holder, state: State::Aborted, since_ms: now_ms, ..self.clone() };
+                Step::Propose(Command::Txn(self.replace(&next, Vec::new())), holder)
+            }
+            // With this code, clients abort and ask for a new epoch.
+            Request::AddPartitions(..) => Step::Done(Err(ErrorCode::UNKNOWN_PRODUCER_ID)),
+            _ => Step::Done(Err(ErrorCode::PRODUCER_FENCED)),
+        }
     }
 
     fn init(
@@ -169,7 +196,8 @@ impl TransactionalId {
         now_ms: i64,
     ) -> Result<Step, ReadError> {
         let is_stored = self.revision != Revision(0);
-        if is_stored && current.is_some() && current != Some(self.holder) {
+        let is_holder = current == Some(self.holder) || current == self.timed_out_holder();
+        if is_stored && current.is_some() && !is_holder {
             // The response to the same request may have been lost.
             let is_retry = current == self.previous;
             return Ok(Step::Done(if is_retry {

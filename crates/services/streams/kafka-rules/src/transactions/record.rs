@@ -48,6 +48,8 @@ pub enum State {
     Committed,
     /// It is aborted.
     Aborted,
+    /// It was aborted after its timeout, and its producer has not aborted it yet. The epoch is one above the producer's.
+    TimedOut,
 }
 
 /// A transactional id.
@@ -198,6 +200,7 @@ impl TransactionalId {
             State::Open(open) => open.write(out.u8(1)),
             State::Committed => _ = out.u8(2),
             State::Aborted => _ = out.u8(3),
+            State::TimedOut => _ = out.u8(3).bool(true),
         }
         out.into_bytes()
     }
@@ -222,6 +225,7 @@ impl TransactionalId {
                     0 => State::Empty,
                     1 => State::Open(Open::read(input)?),
                     2 => State::Committed,
+                    3 if input.remaining() > 0 && input.bool()? => State::TimedOut,
                     3 => State::Aborted,
                     other => {
                         return Err(DecodeError::UnknownTag(

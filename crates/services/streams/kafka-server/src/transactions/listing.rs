@@ -48,7 +48,7 @@ fn standing(
         (_, Some(false)) => "PrepareAbort",
         (State::Empty, None) => "Empty",
         (State::Committed, None) => "CompleteCommit",
-        (State::Aborted, None) => "CompleteAbort",
+        (State::Aborted | State::TimedOut, None) => "CompleteAbort",
     };
     Ok((name, endings.into_iter().flat_map(|it| it.marker.partitions).collect()))
 }

@@ -123,12 +123,12 @@ async fn a_paused_former_leader_does_not_finish_the_next_transaction() {
 async fn check_that_abandoned_ids_expire(test: &Fixture, coordinator: usize) {
     let holder = begin(test, coordinator).await;
     sleep((TIMEOUT_SECONDS + 2) * SECOND).await;
-    assert_eq!(stored_state(test), Some(State::Aborted));
+    assert_eq!(stored_state(test), Some(State::TimedOut));
     assert_eq!(commit(test, coordinator, holder).await, ErrorCode::PRODUCER_FENCED);
     until_markers_are_written(test).await;
 
     test.pass_a_day().await;
-    assert_eq!(stored_state(test), Some(State::Aborted));
+    assert_eq!(stored_state(test), Some(State::TimedOut));
     test.pass_a_year().await;
     assert_eq!(stored_state(test), None);
 }
