@@ -2,12 +2,16 @@
 
 use crate::bound::Bound;
 use crate::plan::Plan;
+use crate::protocols::Offer;
+use std::net::ToSocketAddrs;
 use synod_admin_server::ProtocolPorts;
 use synod_api::synod::cluster::v1::Port;
 use synod_cli::url::{HostPort, Scheme};
 use synod_kafka_rules::brokers::Address;
+use synod_kafka_server::ListenerPositions;
 
 const KAFKA: &str = "kafka";
+const SCHEMES: [Scheme; 2] = [Scheme::Http, Scheme::Https];
 
 /// `client` and `protocols` are the URLs that were bound, the latter in the order of the plan.
 pub(crate) fn protocol_ports(plan: &Plan, client: &[String], protocols: &[Bound]) -> ProtocolPorts {
@@ -19,7 +23,7 @@ pub(crate) fn protocol_ports(plan: &Plan, client: &[String], protocols: &[Bound]
         let protocol = offer.flag.trim_start_matches("listen-").trim_end_matches("-urls");
         let checks_clients = checks_clients && !offer.waives_certificates;
         let is_named = protocol == KAFKA && !plan.advertise_kafka.is_empty();
-        let urls = if is_named { plan.advertise_kafka.clone() } else { parsed(&bound.urls) };
+        let urls = if is_named { first_kafka_urls(plan) } else { parsed(&bound.urls) };
         ports.extend(urls.into_iter().map(|url| Port {
             protocol: protocol.to_owned(),
             needs_certificate: checks_clients && url.scheme == Scheme::Https,
@@ -29,18 +33,99 @@ pub(crate) fn protocol_ports(plan: &Plan, client: &[String], protocols: &[Bound]
     ProtocolPorts { ports, service_name: plan.service_name.clone() }
 }
 
-/// Where Kafka's clients reach this node. One that other machines reach comes first.
-pub(crate) fn kafka_addresses(ports: &ProtocolPorts) -> Vec<Address> {
-    let urls: Vec<String> =
-        ports.ports.iter().filter(|it| it.protocol == KAFKA).map(|it| it.url.clone()).collect();
-    let mut urls = parsed(&urls);
-    urls.sort_by_key(HostPort::is_loopback);
-    let address = |url: HostPort| Address {
-        is_encrypted: url.scheme == Scheme::Https,
-        host: url.host,
-        port: url.port,
+/// Where Kafka's clients reach this node, and which of these addresses the clients of each socket get.
+pub(crate) fn kafka_listeners(
+    plan: &Plan,
+    ports: &ProtocolPorts,
+) -> (Vec<Address>, ListenerPositions) {
+    let listened = kafka_urls(&plan.protocols);
+    let listeners = if plan.advertise_kafka.is_empty() {
+        listeners_by_default(listened, ports)
+    } else {
+        paired_listeners(listened, &plan.advertise_kafka)
     };
-    urls.into_iter().map(address).collect()
+    let (mut addresses, mut positions) = (Vec::<Address>::new(), ListenerPositions::default());
+    for KafkaListener { listened, advertised } in listeners {
+        let is_encrypted = advertised.scheme == Scheme::Https;
+        let position = addresses.iter().filter(|it| it.is_encrypted == is_encrypted).count();
+        addresses.push(Address { host: advertised.host, port: advertised.port, is_encrypted });
+        let sockets = (listened.host.as_str(), listened.port).to_socket_addrs().unwrap_or_default();
+        positions.0.extend(sockets.map(|socket| (socket, position)));
+    }
+    (addresses, positions)
+}
+
+/// A port for Kafka's clients with an address of its own. The clients of any other port get the first address of its scheme.
+struct KafkaListener {
+    listened: HostPort,
+    advertised: HostPort,
+}
+
+/// Each port advertises itself, except one on loopback beside others: its clients must also reach the members on other machines.
+fn listeners_by_default(listened: &[HostPort], ports: &ProtocolPorts) -> Vec<KafkaListener> {
+    let bound = ports.ports.iter().filter(|port| port.protocol == KAFKA);
+    let bound = parsed(&Vec::from_iter(bound.map(|port| port.url.clone())));
+    let has_own_address = |url: &HostPort| {
+        !url.is_loopback() || with_scheme(&bound, url.scheme).all(HostPort::is_loopback)
+    };
+    let listener = |(listened, bound): (&HostPort, &HostPort)| KafkaListener {
+        listened: listened.with_port(bound.port),
+        advertised: bound.clone(),
+    };
+    listened.iter().zip(&bound).filter(|(_, bound)| has_own_address(bound)).map(listener).collect()
+}
+
+/// Pairs the URLs of each scheme in their order. If their numbers differ, one address serves all: if possible one that other
+/// machines reach.
+fn paired_listeners(listened: &[HostPort], advertised: &[HostPort]) -> Vec<KafkaListener> {
+    let mut listeners = Vec::new();
+    for scheme in SCHEMES {
+        let mut addresses: Vec<_> = with_scheme(advertised, scheme).cloned().collect();
+        if addresses.len() != with_scheme(listened, scheme).count() {
+            addresses.sort_by_key(HostPort::is_loopback);
+            addresses.truncate(1);
+        }
+        let pairs = with_scheme(listened, scheme).cloned().zip(addresses);
+        listeners
+            .extend(pairs.map(|(listened, advertised)| KafkaListener { listened, advertised }));
+    }
+    listeners
+}
+
+/// What members probe and commands use: the first address of each scheme. Further ones are for clients in other networks.
+fn first_kafka_urls(plan: &Plan) -> Vec<HostPort> {
+    let listeners = paired_listeners(kafka_urls(&plan.protocols), &plan.advertise_kafka);
+    let mut urls: Vec<_> = listeners.into_iter().map(|listener| listener.advertised).collect();
+    urls.dedup_by_key(|url| url.scheme);
+    urls
+}
+
+/// Objects to several advertised URLs of a scheme, unless each has its listener.
+pub(crate) fn unpaired_kafka_urls(
+    protocols: &[Offer<HostPort>],
+    advertised: &[HostPort],
+) -> Option<String> {
+    SCHEMES.into_iter().find_map(|scheme| {
+        let addresses = with_scheme(advertised, scheme).count();
+        let listeners = with_scheme(kafka_urls(protocols), scheme).count();
+        let kind = if scheme == Scheme::Https { "with" } else { "without" };
+        (addresses > 1 && addresses != listeners).then(|| {
+            format!(
+                "--advertise-kafka-urls has {addresses} URLs {kind} TLS, and --listen-kafka-urls has {listeners}. A \
+                 client gets the address of the port that it came through: give each address a port of its own, in \
+                 the same order"
+            )
+        })
+    })
+}
+
+fn kafka_urls(protocols: &[Offer<HostPort>]) -> &[HostPort] {
+    let kafka = protocols.iter().find(|offer| offer.flag == "listen-kafka-urls");
+    kafka.map_or(&[], |offer| &offer.urls)
+}
+
+fn with_scheme(urls: &[HostPort], scheme: Scheme) -> impl Iterator<Item = &HostPort> {
+    urls.iter().filter(move |url| url.scheme == scheme)
 }
 
 fn parsed(urls: &[String]) -> Vec<HostPort> {
@@ -58,6 +143,60 @@ fn reachable(url: HostPort, client: &[HostPort]) -> HostPort {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::plan::tests::plan;
+
+    /// A node with these listeners and addresses, neither of which has TLS.
+    fn kafka_plan(listened: &[&str], advertised: &[&str]) -> Plan {
+        let listened = listened.iter().map(|it| format!("--listen-kafka-urls=http://{it}"));
+        let advertised = advertised.iter().map(|it| format!("--advertise-kafka-urls=http://{it}"));
+        let flags: Vec<_> = listened.chain(advertised).chain(["--insecure".to_owned()]).collect();
+        plan(&Vec::from_iter(flags.iter().map(String::as_str))).unwrap()
+    }
+
+    fn ports(plan: &Plan) -> ProtocolPorts {
+        let urls = kafka_urls(&plan.protocols).iter().map(HostPort::to_string).collect();
+        protocol_ports(plan, &["http://n1:2379".into()], &[Bound { listeners: Vec::new(), urls }])
+    }
+
+    /// Where the clients of each listener are sent.
+    fn sent_to(listened: &[&str], advertised: &[&str]) -> Vec<String> {
+        let plan = kafka_plan(listened, advertised);
+        let (addresses, positions) = kafka_listeners(&plan, &ports(&plan));
+        let address = |socket: &&str| {
+            let position = positions.0.get(&socket.parse().unwrap()).copied().unwrap_or(0);
+            format!("{}:{}", addresses[position].host, addresses[position].port)
+        };
+        listened.iter().map(address).collect()
+    }
+
+    #[test]
+    fn each_kafka_listener_has_its_address() {
+        let both = ["0.0.0.0:1", "0.0.0.0:2"];
+        assert_eq!(sent_to(&both, &["synod:1", "localhost:9"]), ["synod:1", "localhost:9"]);
+        assert_eq!(sent_to(&both, &["synod:1"]), ["synod:1", "synod:1"]);
+        assert_eq!(sent_to(&both, &[]), ["n1:1", "n1:2"]);
+        let networks = ["127.0.0.1:1", "10.0.0.1:1", "10.0.1.1:1"];
+        assert_eq!(sent_to(&networks, &[]), ["10.0.0.1:1", "10.0.0.1:1", "10.0.1.1:1"]);
+    }
+
+    #[test]
+    fn members_learn_only_the_first_advertised_kafka_address() {
+        let plan = kafka_plan(&["0.0.0.0:1", "0.0.0.0:2"], &["n1:1", "n1:9"]);
+        assert_eq!(
+            Vec::from_iter(ports(&plan).ports.into_iter().map(|it| it.url)),
+            ["http://n1:1"]
+        );
+        assert_eq!(plan.objections, [""; 0]);
+    }
+
+    #[test]
+    fn only_a_node_with_data_starts_with_more_kafka_addresses_than_listeners() {
+        let (listened, advertised) = (["0.0.0.0:1"], ["localhost:9", "synod:1"]);
+        assert!(
+            kafka_plan(&listened, &advertised).objections[0].contains("--advertise-kafka-urls")
+        );
+        assert_eq!(sent_to(&listened, &advertised), ["synod:1"]);
+    }
 
     #[test]
     fn a_port_on_all_addresses_gets_the_advertised_host() {

@@ -1,6 +1,6 @@
 //! Serves the clients of a node that has started, until it stops.
 
-use crate::advertised::kafka_addresses;
+use crate::advertised::kafka_listeners;
 use crate::builtin_ca::{self, BuiltinCa};
 use crate::compute::ComputeEngine;
 use crate::exit::Failed;
@@ -124,7 +124,8 @@ pub(crate) async fn serve_clients(
     if let Some(tls) = ports.sagas.tls.clone() {
         tasks.spawn(tls.watch_files("sagas"));
     }
-    let kafka_addresses = kafka_addresses(&ports.advertised);
+    let (kafka_addresses, kafka_positions) = kafka_listeners(plan, &ports.advertised);
+    frontend.extensions.insert(kafka_positions);
     let parts = NodeParts {
         node: node.clone(),
         files,

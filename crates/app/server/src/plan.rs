@@ -1,5 +1,6 @@
 //! Checks the flags and fills in defaults, before anything is touched. It reads the keys for tokens, and writes nothing.
 
+use crate::advertised::unpaired_kafka_urls;
 use crate::compute_flags::ComputeFlags;
 use crate::files::FilesFlags;
 use crate::flags::{ClusterState, StartFlags};
@@ -204,6 +205,8 @@ impl Plan {
             compacts: auto_compaction.is_some(),
         };
         let protocols = served(offers(&node)?, flags.insecure, &tls)?;
+        let advertise_kafka = advertised_kafka(&flags.protocols.advertise_kafka_urls)?;
+        objections.extend(unpaired_kafka_urls(&protocols, &advertise_kafka));
         let (compute, memory) =
             flags.compute.within(flags.memory_bytes.map_or_else(Budget::of_machine, Budget::of));
         Ok(Self {
@@ -215,7 +218,7 @@ impl Plan {
             listen_metrics,
             protocols,
             services: SERVICES.to_vec(),
-            advertise_kafka: advertised_kafka(&flags.protocols.advertise_kafka_urls)?,
+            advertise_kafka,
             table_split_bytes: flags.protocols.table_split_bytes,
             streams: flags.protocols.streams(),
             files: flags.files.clone(),

@@ -9,6 +9,7 @@ use crate::threads::KafkaOnOwnThreads;
 use crate::zookeeper::ZookeeperFlags;
 use clap::{ArgAction, Args, value_parser};
 use std::sync::Arc;
+use synod_cli::duration::parse_days;
 use synod_cli::url::HostPort;
 use synod_frontend::Protocol;
 use synod_kafka_rules::limits::PARTITIONS_MAX;
@@ -51,7 +52,7 @@ pub(crate) struct ProtocolFlags {
     #[arg(long, value_delimiter = ',', value_name = "URLS")]
     listen_kafka_urls: Vec<String>,
 
-    /// URLs that this node advertises to Kafka's clients, one with TLS and one without
+    /// URLs that this node advertises to Kafka's clients: one for each of --listen-kafka-urls, in the same order
     /// [default: those that it listens on]
     #[arg(
         long,
@@ -76,6 +77,10 @@ pub(crate) struct ProtocolFlags {
     #[arg(long, default_value_t = true, action = ArgAction::Set, value_name = "BOOL")]
     kafka_auto_create_topics: bool,
 
+    /// The longest transaction.timeout.ms that Kafka's producers may ask for. Flink asks for 1h
+    #[arg(long, default_value = "15m", value_parser = parse_timeout_ms, value_name = "DURATION")]
+    kafka_transaction_max_timeout: i32,
+
     /// URLs to serve tables on, with DynamoDB's API
     #[arg(long, value_delimiter = ',', value_name = "URLS")]
     listen_dynamodb_urls: Vec<String>,
@@ -98,6 +103,12 @@ pub(crate) struct ProtocolFlags {
     /// Enable authentication first, or anyone who can connect can read all data
     #[arg(long)]
     postgres_without_client_certs: bool,
+}
+
+/// Kafka's protocol has timeouts in 31 bits.
+fn parse_timeout_ms(text: &str) -> Result<i32, String> {
+    let timeout_ms = i32::try_from(parse_days(text)?.as_millis()).ok().filter(|it| *it > 0);
+    timeout_ms.ok_or_else(|| "write a duration from 1ms to 24d".to_owned())
 }
 
 /// A protocol, and the URLs to serve it on.
@@ -169,6 +180,7 @@ impl ProtocolFlags {
         StreamsOptions {
             num_partitions: self.kafka_num_partitions,
             auto_create_topics: self.kafka_auto_create_topics,
+            transaction_timeout_ms_max: self.kafka_transaction_max_timeout,
         }
     }
 

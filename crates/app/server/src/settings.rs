@@ -20,7 +20,7 @@ use synod_api::synod::cluster::v1::Setting;
 use synod_cli::settings_file::{line, most_similar};
 
 /// The flags that should be the same on all members. None is a secret, a path, or a property of one machine.
-const SHARED: [&str; 27] = [
+const SHARED: [&str; 28] = [
     "adopt-defaults",
     "auth-token-ttl",
     "auto-compaction-mode",
@@ -33,6 +33,7 @@ const SHARED: [&str; 27] = [
     "files-retention-max",
     "heartbeat-interval",
     "kafka-auto-create-topics",
+    "kafka-transaction-max-timeout",
     "max-request-bytes",
     "max-txn-ops",
     "quota-backend-bytes",
@@ -258,6 +259,8 @@ mod tests {
         for line in [
             "max-txn-ops=many",
             "max-txn-ops=0",
+            "kafka-transaction-max-timeout=0",
+            "kafka-transaction-max-timeout=25d",
             "max-request-bytes=10",
             "auto-compaction-mode=daily",
             "cert-hosts=ü.internal",

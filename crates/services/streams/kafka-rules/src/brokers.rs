@@ -23,12 +23,21 @@ pub struct Address {
     pub is_encrypted: bool,
 }
 
+/// The listener that a client has come through. The client is sent to the same listener of every member.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Listener {
+    /// Whether it has TLS.
+    pub is_encrypted: bool,
+    /// Its position among a member's addresses with TLS, or among those without.
+    pub position: usize,
+}
+
 /// What a member has published.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct BrokerRecord {
     /// Its number, from 1.
     pub id: i32,
-    /// Empty if it has no port for Kafka's clients.
+    /// In the order of its listeners. Empty if it has no port for Kafka's clients.
     pub addresses: Vec<Address>,
 }
 
@@ -66,11 +75,14 @@ impl Brokers {
         Ok(Some(Self { version, records }))
     }
 
-    /// A member for a client that uses TLS, or does not; `None` if it has no such port.
+    /// A member for the clients of a listener. One with fewer addresses gives its first one. `None` if it has no port with TLS
+    /// for a client that uses TLS, or none without for one that does not.
     #[must_use]
-    pub fn broker(&self, store: StoreId, is_encrypted: bool) -> Option<Broker> {
+    pub fn broker(&self, store: StoreId, listener: Listener) -> Option<Broker> {
         let record = self.records.get(&store)?;
-        let address = record.addresses.iter().find(|it| it.is_encrypted == is_encrypted)?;
+        let fitting =
+            || record.addresses.iter().filter(|it| it.is_encrypted == listener.is_encrypted);
+        let address = fitting().nth(listener.position).or_else(|| fitting().next())?;
         Some(Broker { id: record.id, host: address.host.clone(), port: address.port })
     }
 

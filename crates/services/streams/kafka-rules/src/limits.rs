@@ -22,9 +22,6 @@ pub const SETTING_BYTES_MAX: usize = 4096;
 /// The compacted messages of one data group. A replica that needs a snapshot receives them all, also those that it has.
 pub const COMPACTED_BYTES_MAX: u64 = 20_000_000_000;
 
-/// The longest timeout of a transaction, as in Kafka. An open one holds back `read_committed` consumers.
-pub const TRANSACTION_TIMEOUT_MS_MAX: i32 = 900_000;
-
 /// The offsets of one transaction with their keys: about 15,000. Its commit writes them in one log entry.
 pub const PENDING_OFFSETS_BYTES_MAX: usize = 1 << 20;
 

@@ -4,7 +4,7 @@ mod compaction;
 mod readable;
 mod transactions;
 
-use crate::brokers::{Address, Brokers};
+use crate::brokers::{Address, Brokers, Listener};
 use crate::deletions::Deletion;
 use crate::settings::Settings;
 use crate::topics::{Topic, Topics};
@@ -181,7 +181,7 @@ fn a_member_keeps_its_number_and_records_keep_their_format() {
     }
     assert!(
         brokers.publish(StoreId(9), &address(3)).is_none()
-            && brokers.broker(StoreId(9), false).is_none()
+            && brokers.broker(StoreId(9), Listener::default()).is_none()
     );
     space.create("t", b'i', 2, &[("retention.ms", "5")]);
     let stored = space.0.reader().range(&Range::of(KeyRange::all())).unwrap().keys;
@@ -194,6 +194,20 @@ fn a_member_keeps_its_number_and_records_keep_their_format() {
         (b"v/topics", b"t/t"),
     ];
     assert_eq!(stored, expected);
+}
+
+#[test]
+fn a_client_gets_the_address_of_its_listener_or_else_the_first_one() {
+    let mut space = Space::new();
+    let address = |(port, is_encrypted)| Address { host: "h".to_owned(), port, is_encrypted };
+    let addresses = [(1, false), (2, true), (3, false)].map(address);
+    assert!(space.apply(&Brokers::default().publish(StoreId(1), &addresses).unwrap()));
+    let brokers = Brokers::default().changed(&space.0.reader()).unwrap().unwrap();
+    let port = |(is_encrypted, position)| {
+        brokers.broker(StoreId(1), Listener { is_encrypted, position }).unwrap().port
+    };
+    let listeners = [(false, 0), (false, 1), (false, 2), (true, 0), (true, 1)];
+    assert_eq!(listeners.map(port), [1, 3, 1, 2, 2]);
 }
 
 #[test]
@@ -292,6 +306,19 @@ fn batches_that_would_harm_consumers_are_refused() {
     let nonsense =
         BatchRecipe { records: 2, timestamp_ms: 1, sequence: None, body: b"nonsense" }.batch();
     assert_eq!(code(nonsense.bytes().clone(), &[]), Some(ErrorCode::INVALID_RECORD));
+}
+
+#[test]
+fn the_invalid_records_of_a_batch_are_named_up_to_a_limit() {
+    let bytes = built(&[1, 3_601_001, 2, 3_601_002], Codec::Lz4);
+    let named = |settings: &[(&str, &str)], count_max| {
+        let settings = Settings::parse(settings.iter().copied()).unwrap();
+        let errors = batches::record_errors(&bytes, &settings, 1000, count_max);
+        Vec::from_iter(errors.iter().map(|error| error.batch_index))
+    };
+    assert_eq!(named(&[], 9), [1, 3]);
+    assert_eq!(named(&[("cleanup.policy", "compact")], 3), [0, 1, 2]);
+    assert_eq!(named(&[("message.timestamp.type", "LogAppendTime")], 9), [0; 0]);
 }
 
 /// Changes a batch, and gives it the length and the checksum that fit.

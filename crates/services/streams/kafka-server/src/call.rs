@@ -8,7 +8,7 @@ use synod_auth::{Need, TopicUse};
 use synod_consensus::GroupId;
 use synod_frontend::accounting::Object;
 use synod_kafka_rules::Error;
-use synod_kafka_rules::brokers::Broker;
+use synod_kafka_rules::brokers::{Broker, Listener};
 use synod_kafka_rules::topics::{Topic, unknown_topic};
 use synod_kafka_wire::{ErrorCode, RequestHeader};
 use synod_memory::Pool;
@@ -24,13 +24,24 @@ pub(crate) struct Call {
     pub(crate) header: RequestHeader,
     /// A revision of the service group that the node had applied before the request reached it.
     pub(crate) arrived_after: Revision,
-    /// Whether the connection has TLS. The client is sent only to ports of the same kind.
-    pub(crate) is_encrypted: bool,
+    /// Selects the addresses to which the client is sent.
+    pub(crate) listener: Listener,
     /// The first refusal in the response, for the accounting.
     pub(crate) refusal: Arc<OnceLock<(Object, ErrorCode)>>,
 }
 
 impl Call {
+    /// A request that has come through the first listener without TLS.
+    pub(crate) fn new(
+        streams: Streams,
+        access: Access,
+        header: RequestHeader,
+        arrived_after: Revision,
+    ) -> Self {
+        let refusal = Arc::default();
+        Self { streams, access, header, arrived_after, listener: Listener::default(), refusal }
+    }
+
     /// The memory for responses.
     pub(crate) fn responses(&self) -> &Pool {
         &self.access.environment().memory.kafka_responses
@@ -38,7 +49,7 @@ impl Call {
 
     /// The coordinator of consumer groups, if there is one now.
     pub(crate) async fn coordinator(&self) -> Option<Broker> {
-        self.streams.coordinator(self.is_encrypted).await
+        self.streams.coordinator(self.listener).await
     }
 
     /// Refuses a user who may not use a topic so, by rights that are as new as the local state of `access`'s group.

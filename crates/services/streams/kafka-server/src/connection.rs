@@ -25,6 +25,7 @@ use synod_frontend::accounting::Cause;
 use synod_frontend::{
     Accepted, Frontend, Outcome, Peer, ProtocolCounters, RequestId, RunningRequest,
 };
+use synod_kafka_rules::brokers::Listener;
 use synod_kafka_wire::api_versions::ApiVersionsResponse;
 use synod_kafka_wire::{Request, RequestHeader, Response, decode_request, encode_response};
 use synod_memory::Pool;
@@ -35,8 +36,9 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::warn;
 
-/// What the connections of a node share.
+/// What the connections of a listening socket share.
 pub(crate) struct Port {
+    pub(crate) listener: Listener,
     pub(crate) frontend: Frontend,
     pub(crate) streams: Streams,
     pub(crate) counters: Arc<ProtocolCounters>,
@@ -281,14 +283,8 @@ impl Connection {
             String::new(),
         );
         let access = access.in_group(service).for_request(audited);
-        Ok(Call {
-            streams,
-            access,
-            header,
-            arrived_after,
-            is_encrypted: self.peer.is_encrypted,
-            refusal: Arc::default(),
-        })
+        let call = Call::new(streams, access, header, arrived_after);
+        Ok(Call { listener: self.port.listener, ..call })
     }
 }
 

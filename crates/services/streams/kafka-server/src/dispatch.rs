@@ -6,7 +6,6 @@ use crate::{
     refusals, transactions,
 };
 use std::io;
-use std::sync::Arc;
 use synod_access::Access;
 use synod_kafka_wire::{Request, RequestHeader, Response};
 
@@ -24,19 +23,10 @@ impl Streams {
     ) -> io::Result<Response> {
         let service = self.begin().await.map_err(io::Error::other)?;
         let access = user.in_group(service);
-        let call = Call {
-            streams: self.clone(),
-            header: RequestHeader {
-                api: request.api(),
-                version,
-                correlation_id: 0,
-                client_id: None,
-            },
-            arrived_after: access.as_node().revision().map_err(io::Error::other)?,
-            access,
-            is_encrypted: false,
-            refusal: Arc::default(),
-        };
+        let header =
+            RequestHeader { api: request.api(), version, correlation_id: 0, client_id: None };
+        let arrived_after = access.as_node().revision().map_err(io::Error::other)?;
+        let call = Call::new(self.clone(), access, header, arrived_after);
         dispatch(&call, request).await
     }
 }

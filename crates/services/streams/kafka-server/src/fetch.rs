@@ -7,6 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use synod_auth::TopicUse;
 use synod_consensus::GroupId;
+use synod_kafka_rules::Error;
+use synod_kafka_rules::topics::{Topic, is_internal};
 use synod_kafka_wire::ErrorCode;
 use synod_kafka_wire::fetch::{
     AbortedTransaction, FetchRequest, FetchResponse, FetchableTopicResponse, PartitionData,
@@ -110,11 +112,22 @@ async fn resolve(call: &Call, request: &FetchRequest) -> Arc<[Wanted]> {
             bytes_max: size(partition.partition_max_bytes),
             batch_bytes_max,
             reads_committed: request.isolation_level == READ_COMMITTED,
-            place:
-                call.partition(&topic, partition.partition).map_err(|error| retriable(error.code)),
+            place: place(call, &topic, partition.partition),
         }));
     }
     wanted.into()
+}
+
+fn place(
+    call: &Call,
+    topic: &Result<Arc<Topic>, Error>,
+    index: i32,
+) -> Result<(PartitionId, GroupId), ErrorCode> {
+    // A client can create such a topic, but it stays empty: a lag monitor would report no lag.
+    if topic.as_ref().is_ok_and(|topic| is_internal(&topic.name)) {
+        return Err(ErrorCode::INVALID_TOPIC_EXCEPTION);
+    }
+    call.partition(topic, index).map_err(|error| retriable(error.code))
 }
 
 /// Java's consumer ends at any code that it does not expect in a partition.

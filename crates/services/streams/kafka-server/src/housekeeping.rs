@@ -4,6 +4,7 @@ use crate::limits::{BROKER_INTERVAL, PUBLISH_RETRY_DELAY};
 use crate::{Streams, groups};
 use std::convert::Infallible;
 use synod_access::{ClusterClock, Failure};
+use synod_kafka_rules::brokers::Listener;
 use synod_service::{Leader, while_leading_each};
 use tokio::time::sleep;
 use tracing::{debug, info};
@@ -66,11 +67,15 @@ impl Streams {
             }
             if service.is_some_and(|service| self.needs_substitute(service)) {
                 // This notes the substitute, so that it does its work without being asked by a client.
-                self.coordinator(false).await;
+                self.coordinator(Listener::default()).await;
             }
             // A node must know the coordinator before it fails, also if no client has asked this node.
             self.members_to_list().await;
-            self.clock().sleep(BROKER_INTERVAL).await;
+            tokio::select! {
+                () = self.clock().sleep(BROKER_INTERVAL) => {}
+                // The first client of the cluster waits for the addresses.
+                Ok(()) = self.until_service_runs(), if service.is_none() => {}
+            }
         }
     }
 

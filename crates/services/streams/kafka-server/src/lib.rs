@@ -61,7 +61,7 @@ mod wakeups;
 
 pub use errors::of_topics as error_of;
 pub use quotas::TopicMeter;
-pub use server::Kafka;
+pub use server::{Kafka, ListenerPositions};
 pub use streams::{Streams, StreamsOptions};
 
 use call::Call;

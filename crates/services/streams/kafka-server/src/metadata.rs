@@ -101,7 +101,7 @@ fn listed(
     };
     let stores = brokers.records.iter().filter(|(store, record)| is_listed(store, record.id));
     let mut listed: Vec<Broker> =
-        stores.filter_map(|(store, _)| brokers.broker(*store, call.is_encrypted)).collect();
+        stores.filter_map(|(store, _)| brokers.broker(*store, call.listener)).collect();
     listed.sort_by_key(|broker| broker.id);
     listed.into_iter()
 }
@@ -126,10 +126,14 @@ async fn find(
         return Ok(Arc::clone(topic));
     }
     check_name(name).map_err(|error| error.code)?;
+    if is_internal(name) {
+        // Consumers would wait for an unknown topic, and lag monitors would report no lag.
+        return Err(ErrorCode::INVALID_TOPIC_EXCEPTION);
+    }
     let right = [TopicUse::Write, TopicUse::Manage]
         .into_iter()
         .find(|it| call.access.allows(&Need::topic(name, *it)));
-    let StreamsOptions { num_partitions, auto_create_topics } = call.streams.options();
+    let StreamsOptions { num_partitions, auto_create_topics, .. } = call.streams.options();
     let Some(right) = right.filter(|_| may_create && auto_create_topics && is_current) else {
         return Err(missing(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION));
     };
@@ -174,7 +178,7 @@ async fn place(
         let server = Streams::server(&route, brokers);
         let id = |store: &StoreId| Some(brokers.records.get(store)?.id);
         place.leader_id =
-            server.and_then(|it| brokers.broker(it, call.is_encrypted)).map_or(-1, |it| it.id);
+            server.and_then(|it| brokers.broker(it, call.listener)).map_or(-1, |it| it.id);
         place.replica_nodes = route.hosts.iter().filter_map(id).collect();
         place.replica_nodes.sort_by_key(|id| (*id != place.leader_id, *id));
         let reachable: Vec<i32> = route.reachable.iter().filter_map(id).collect();

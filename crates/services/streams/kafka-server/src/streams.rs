@@ -17,7 +17,7 @@ use synod_access::{Access, AccessControl, Context, Failure, GroupFinder, GroupRo
 use synod_catalog::ServiceGroups;
 use synod_consensus::{GroupId, StoreId};
 use synod_kafka_rules::STREAMS;
-use synod_kafka_rules::brokers::{Address, Broker, Brokers};
+use synod_kafka_rules::brokers::{Address, Broker, Brokers, Listener};
 use synod_kafka_rules::topics::Topics;
 use synod_mvcc::{ReadError, Reader, Revision};
 use synod_service::Leader;
@@ -35,6 +35,15 @@ pub struct StreamsOptions {
     pub num_partitions: i32,
     /// Whether a topic is created on first use.
     pub auto_create_topics: bool,
+    /// The longest timeout that a producer may ask for. An open transaction holds back `read_committed` consumers.
+    pub transaction_timeout_ms_max: i32,
+}
+
+impl Default for StreamsOptions {
+    /// Kafka's defaults.
+    fn default() -> Self {
+        Self { num_partitions: 1, auto_create_topics: true, transaction_timeout_ms_max: 900_000 }
+    }
 }
 
 pub(crate) struct Shared {
@@ -85,7 +94,7 @@ impl std::fmt::Debug for Streams {
 }
 
 impl Streams {
-    /// `addresses` are where clients reach this node; none if it has no port for them. Call [`Streams::run`].
+    /// `addresses` are where clients reach this node, in the order of its listeners; none if it has no port for them. Call [`Streams::run`].
     #[must_use]
     pub fn new(
         access_control: &AccessControl,
@@ -159,6 +168,11 @@ impl Streams {
             sleep(ELECTION_POLL_INTERVAL).await;
         }
         Ok(service)
+    }
+
+    /// Waits until the service group runs.
+    pub(crate) async fn until_service_runs(&self) -> Result<(), Failure> {
+        self.0.finder.wait().await.map(drop)
     }
 
     fn records(&self) -> Result<Records, Failure> {
@@ -286,13 +300,13 @@ impl Streams {
         Some(leader).filter(|leader| brokers.listens(*leader)).or_else(|| others.min())
     }
 
-    /// The coordinator of consumer groups, for a client that uses TLS or does not.
-    pub(crate) async fn coordinator(&self, is_encrypted: bool) -> Option<Broker> {
+    /// The coordinator of consumer groups, for the clients of a listener.
+    pub(crate) async fn coordinator(&self, listener: Listener) -> Option<Broker> {
         let route = self.route(self.stream_groups().ok()?.service?).await.ok()?;
         let brokers = self.brokers().ok()?;
         let server = Self::server(&route, &brokers);
         *lock(&self.0.substitute) = server;
-        brokers.broker(server?, is_encrypted)
+        brokers.broker(server?, listener)
     }
 
     /// See [`Listing::members`].

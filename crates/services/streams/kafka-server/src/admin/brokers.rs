@@ -10,7 +10,7 @@ use synod_access::{Failure, Refused};
 use synod_auth::Need;
 use synod_kafka_rules::Error;
 use synod_kafka_rules::groups::OffsetRetention;
-use synod_kafka_rules::limits::{TRANSACTION_TIMEOUT_MS_MAX, TRANSACTIONAL_ID_IDLE_MS};
+use synod_kafka_rules::limits::TRANSACTIONAL_ID_IDLE_MS;
 use synod_kafka_rules::settings::{SETTINGS, Type};
 use synod_kafka_wire::ErrorCode;
 use synod_kafka_wire::describe_configs::{
@@ -62,7 +62,7 @@ fn read_only(call: &Call, id: String) -> Vec<Described> {
         ("node.id", Type::Int, id),
         ("num.partitions", Type::Int, options.num_partitions.to_string()),
         ("offsets.topic.replication.factor", Type::Int, replicas),
-        ("transaction.max.timeout.ms", Type::Int, TRANSACTION_TIMEOUT_MS_MAX.to_string()),
+        ("transaction.max.timeout.ms", Type::Int, options.transaction_timeout_ms_max.to_string()),
         ("transactional.id.expiration.ms", Type::Int, TRANSACTIONAL_ID_IDLE_MS.to_string()),
     ];
     let own = own.map(|(name, kind, value)| (name, kind, vec![(value, STATIC)]));
@@ -123,7 +123,7 @@ pub(super) async fn alter(
 pub(super) fn unchangeable() -> Error {
     let text = format!(
         "only the settings of topics can be changed, and with IncrementalAlterConfigs the {} of brokers; other settings of \
-         nodes are flags of `synod start`",
+         nodes are flags of `synod start`, such as --kafka-transaction-max-timeout, which `synod config set` sets for all",
         OffsetRetention::NAME
     );
     Error::new(ErrorCode::INVALID_REQUEST, text)

@@ -5,7 +5,7 @@ use crate::Call;
 use synod_access::Failure;
 use synod_auth::{GroupUse, Need, TopicUse};
 use synod_kafka_rules::groups::{
-    Committed, Identity, OFFSET_METADATA_BYTES_MAX, Offset, Request, Response, took_effect,
+    Committed, Identity, OFFSET_METADATA_BYTES_MAX, Offset, Permit, Request, Response, took_effect,
 };
 use synod_kafka_wire::ErrorCode;
 use synod_kafka_wire::offset_commit::{
@@ -62,6 +62,20 @@ impl Checked {
             checked.topics.push(OffsetCommitResponseTopic { partitions, name: topic.name });
         }
         checked
+    }
+
+    /// The coordinator's permission to add the offsets of a member to a transaction.
+    pub(crate) async fn transaction_permit(
+        &self,
+        call: &Call,
+        group: &str,
+        from: Identity,
+        generation: i32,
+    ) -> Result<Permit, ErrorCode> {
+        match super::ask(call, group, Request::CommitInTransaction { from, generation }).await {
+            Response::Permit(permit) => Ok(permit),
+            other => Err(code_in(&other)),
+        }
     }
 
     /// The codes of all offsets, given the result of writing those that have passed.

@@ -8,7 +8,7 @@ use crate::streams::unreadable;
 use synod_access::Decision::{Done, Propose};
 use synod_access::{Failure, FirstState};
 use synod_auth::{GroupUse, Need, TopicUse};
-use synod_kafka_rules::groups::{Identity, Request as GroupRequest, Response as GroupResponse};
+use synod_kafka_rules::groups::Identity;
 use synod_kafka_rules::topics::is_internal;
 use synod_kafka_rules::transactions::{Fence, Holder, Request, Step, TransactionalId, decide};
 use synod_kafka_wire::ErrorCode;
@@ -31,6 +31,9 @@ use tokio::time::{Instant, timeout_at};
 const INIT_FENCED_FROM: i16 = 4;
 const OFFSETS_FENCED_FROM: i16 = i16::MAX;
 const FENCED_FROM: i16 = 2;
+
+/// The first version of `AddPartitionsToTxn` whose clients all ask for a new epoch after `UNKNOWN_PRODUCER_ID`.
+const NEW_EPOCH_FROM: i16 = 3;
 
 /// The code for a client that knows `PRODUCER_FENCED` only from the version `fenced_from` on.
 fn code_for(call: &Call, fenced_from: i16, code: ErrorCode) -> ErrorCode {
@@ -100,6 +103,9 @@ pub(crate) async fn init(
     if (current.producer < 0) != (current.epoch < 0) {
         return Err(ErrorCode::INVALID_REQUEST);
     }
+    if request.transaction_timeout_ms > call.streams.options().transaction_timeout_ms_max {
+        return Err(ErrorCode::INVALID_TRANSACTION_TIMEOUT);
+    }
     let init = Request::Init {
         timeout_ms: request.transaction_timeout_ms,
         // No producer has the id 0, which `@platformatic/kafka` sends for none.
@@ -164,7 +170,13 @@ pub(crate) async fn add_partitions(
         true => run(call, name, needs, &Request::AddPartitions(holder, added)).await,
         false => Err(ErrorCode::OPERATION_NOT_ATTEMPTED),
     };
-    let code = code_for(call, FENCED_FROM, result.err().unwrap_or(ErrorCode::NONE));
+    let code = match result.err().unwrap_or(ErrorCode::NONE) {
+        ErrorCode::UNKNOWN_PRODUCER_ID if call.header.version < NEW_EPOCH_FROM => {
+            ErrorCode::PRODUCER_FENCED
+        }
+        code => code,
+    };
+    let code = code_for(call, FENCED_FROM, code);
     let results = topics.iter_mut().flat_map(|it| &mut it.results_by_partition);
     results
         .filter(|it| it.partition_error_code.is_ok())
@@ -215,12 +227,8 @@ pub(crate) async fn offset_commit(
         // Older clients name no member. Only their transactional id fences them.
         let mut permit = None;
         if request.generation_id >= 0 || !from.member.is_empty() {
-            let asked =
-                GroupRequest::CommitInTransaction { from, generation: request.generation_id };
-            permit = match groups::ask(call, group, asked).await {
-                GroupResponse::Permit(permit) => Some(permit),
-                other => return Err(groups::code_in(&other)),
-            };
+            permit =
+                Some(checked.transaction_permit(call, group, from, request.generation_id).await?);
         }
         let add = Request::AddOffsets(holder, group.clone(), checked.offsets.clone(), permit);
         match run(call, name, checked.needs.clone(), &add).await {

@@ -50,7 +50,7 @@ impl Fixture {
             let address =
                 Address { host: "broker.invalid".into(), port: 9092, is_encrypted: false };
             let addresses = if has_port { vec![address] } else { Vec::new() };
-            let options = StreamsOptions { num_partitions: 1, auto_create_topics: false };
+            let options = StreamsOptions { auto_create_topics: false, ..StreamsOptions::default() };
             let server = Streams::new(&member.access_control(), addresses, options);
             tokio::spawn(server.clone().run());
             streams.push(server);
