@@ -127,9 +127,9 @@ pub use snapshot::{
     Section, SnapshotChunk, SnapshotState,
 };
 pub use transactions::{
-    Attempt, Author, Commit, CommitProtocol, Decision, DecisionRecord, Fate, Intent, IntentWrite,
-    Ledger, Messages, Part, PreparedRecord, Settlement, TransactionCommand, TransactionId,
-    TransactionReply, VoteReply, VoteStep,
+    Attempt, Author, Commit, CommitProtocol, Decision, DecisionRecord, Fate, Increment, Intent,
+    IntentWrite, Ledger, Messages, Part, PreparedRecord, Settlement, TransactionCommand,
+    TransactionId, TransactionReply, Update, UpdateRefusal, VoteReply, VoteStep,
 };
 pub use types::{Event, KeyRange, KeyValue, LeaseId, RangeEnd, Revision};
 pub use watch::{

@@ -2,7 +2,7 @@
 
 use crate::{
     Attached, KeyValue, LeaseEnd, LeaseId, PartitionReply, Revision, TransactionId,
-    TransactionReply, TreeAnswer,
+    TransactionReply, TreeAnswer, UpdateRefusal,
 };
 use std::fmt;
 
@@ -154,6 +154,13 @@ pub enum Refusal {
     },
     /// A precondition of a part does not hold.
     PreconditionFailed,
+    /// An update of a part does not apply to its key.
+    Update {
+        /// Its position among the writes, from 0.
+        at: usize,
+        /// Why.
+        reason: UpdateRefusal,
+    },
     /// The attempt began too long ago.
     Closed {
         /// A start that is accepted now.
@@ -208,6 +215,7 @@ impl fmt::Display for Refusal {
             Self::BlockedByIntent(_) => "an unfinished transaction blocks the key",
             Self::ConditionFailed { .. } => "a condition does not hold",
             Self::PreconditionFailed => "the data has changed meanwhile",
+            Self::Update { .. } => "an update does not apply to its key",
             Self::Closed { .. } => "the transaction began too long ago",
             Self::Paused => "transactions are paused for the moment",
             Self::ZnodeUnreadable { .. } => "the ACL of a znode forbids reading it",

@@ -15,6 +15,7 @@ mod layout;
 mod read;
 mod record;
 mod reference_model;
+mod update;
 
 pub(crate) use codec::{read_command, write_command};
 pub use command::{
@@ -26,3 +27,4 @@ pub(crate) use layout::KINDS;
 pub(crate) use read::{Access, IntentSource, check_txn_intents};
 pub use record::{Decision, DecisionRecord, Ledger, PreparedRecord};
 pub(crate) use reference_model::TransactionModel;
+pub use update::{Increment, Update, UpdateRefusal};

@@ -15,7 +15,7 @@ use crate::{
 use synod_consensus::{GroupId, Instant};
 use synod_mvcc::{
     Attempt, Commit, CommitProtocol, Fate, Part, Refusal, Revision, RightsCheck, Settlement,
-    TransactionCommand,
+    TransactionCommand, UpdateRefusal,
 };
 
 /// Commits a transaction, or aborts it. `seed` must be random: the ids of the attempts are drawn from it. The task has its
@@ -52,8 +52,8 @@ impl Coordinator {
             };
             let worst = failures.iter().min_by_key(|(group, reason)| self.rank(*group, *reason));
             let (group, reason) = *worst.expect("an attempt fails for a reason");
-            if let Reason::Refused(Refusal::ConditionFailed { at }) = reason {
-                return self.fail(self.condition_number(group, at)).await;
+            if let Some(condition) = self.failed_condition(group, reason) {
+                return self.fail(condition).await;
             }
             // An earlier copy of the request may be the reason, or may have committed all the same.
             if let Some(outcome) = self.look_up().await {
@@ -69,11 +69,22 @@ impl Coordinator {
 
     /// Lasting refusals come first, then conditions in the client's order, then what another attempt may overcome.
     fn rank(&self, group: GroupId, reason: Reason) -> (u8, u32, GroupId) {
+        match self.failed_condition(group, reason) {
+            Some(condition) => (1, condition, group),
+            None => (if reason.is_transient() { 2 } else { 0 }, 0, group),
+        }
+    }
+
+    /// The number of the condition that does not hold, if that is the reason. The bounds of an increment count as one.
+    fn failed_condition(&self, group: GroupId, reason: Reason) -> Option<u32> {
         match reason {
             Reason::Refused(Refusal::ConditionFailed { at }) => {
-                (1, self.condition_number(group, at), group)
+                Some(self.condition_number(group, at))
             }
-            _ => (if reason.is_transient() { 2 } else { 0 }, 0, group),
+            Reason::Refused(Refusal::Update { at, reason: UpdateRefusal::OutOfBounds }) => {
+                Some(self.spec.parts.get(&group)?.increment_number(at))
+            }
+            _ => None,
         }
     }
 

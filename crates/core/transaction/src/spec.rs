@@ -25,7 +25,7 @@ pub struct CheckedPart {
     pub part: Part,
     /// The version of the rights that allow them, and the key of the id.
     pub check: RightsCheck,
-    /// The number by which the client knows each condition, from 1. Without one, it is the position in the part.
+    /// The number by which the client knows each condition, and then each increment, from 1. Without one, it is the position in the part.
     pub condition_numbers: Vec<u32>,
 }
 
@@ -35,6 +35,12 @@ impl CheckedPart {
     pub fn condition_number(&self, at: usize) -> u32 {
         let position = || u32::try_from(at + 1).unwrap_or(u32::MAX);
         self.condition_numbers.get(at).copied().unwrap_or_else(position)
+    }
+
+    /// The number of the condition that the increment at a position of the writes implies.
+    pub(crate) fn increment_number(&self, at: usize) -> u32 {
+        let earlier = self.part.writes.iter().take(at).filter(|(_, write)| write.is_increment());
+        self.condition_number(self.part.conditions.len() + earlier.count())
     }
 }
 

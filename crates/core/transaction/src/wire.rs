@@ -328,12 +328,19 @@ mod tests {
         let kv = KeyValue { key, value, mod_revision: revision, version: 1, ..KeyValue::default() };
         let keys = vec![Some(kv), None];
         let snapshot = Snapshot { revision, last_change: Revision(8), required_rights: 2, keys };
-        let responses: [(Response, &[u8]); 10] = [
+        let responses: [(Response, &[u8]); 11] = [
             (applied(Ok(TransactionReply::Resumed { has_lasted: true })), b"\x10\x06\x01\x04"),
             (applied(Ok(TransactionReply::Voted(vote))), b"\x10\x06\x03\x01\x05\0\x01\x04\x01"),
             (applied(Err(Refusal::NotPermitted)), b"\x10\x06\x04\x05"),
             (applied(Err(Refusal::OldRights { required: 2 })), b"\x10\x06\x06\x02"),
             (applied(Err(Refusal::ConditionFailed { at: 1 })), b"\x10\x06\x07\x01"),
+            (
+                applied(Err(Refusal::Update {
+                    at: 1,
+                    reason: synod_mvcc::UpdateRefusal::OutOfBounds,
+                })),
+                b"\x10\x06\x09\x01\x02",
+            ),
             (applied(Err(Refusal::Closed { start: 9 })), b"\x10\x06\x08\x09"),
             (Response::Found(Found::Start(7)), b"\x11\x07"),
             (Response::Found(Found::Fate(Some(Fate::Aborted))), b"\x14\x02"),

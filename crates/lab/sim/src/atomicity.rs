@@ -163,7 +163,7 @@ fn check_written(history: &TransactionHistory, committed: &Committed<'_>) -> Che
 fn are_events_of(events: &[Event], writes: &[(Bytes, IntentWrite)]) -> bool {
     let writes = writes.iter().filter(|(key, write)| match write {
         IntentWrite::Guard | IntentWrite::Append(_) => false,
-        IntentWrite::Put { .. } => true,
+        IntentWrite::Put { .. } | IntentWrite::Update(_) => true,
         // Deleting an absent key produces no event.
         IntentWrite::Delete => events.iter().any(|event| event.key() == key),
     });
@@ -172,7 +172,8 @@ fn are_events_of(events: &[Event], writes: &[(Bytes, IntentWrite)]) -> bool {
         (Event::Put(kv), Some(IntentWrite::Put { value, lease })) => {
             (&kv.value, kv.lease) == (value, *lease)
         }
-        (Event::Delete { .. }, Some(IntentWrite::Delete)) => true,
+        (Event::Put(_), Some(IntentWrite::Update(_)))
+        | (Event::Delete { .. }, Some(IntentWrite::Delete)) => true,
         _ => false,
     };
     let is_one_revision = events.windows(2).all(|pair| pair[0].revision() == pair[1].revision());

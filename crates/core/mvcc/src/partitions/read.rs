@@ -10,7 +10,7 @@ use crate::{DatedBatch, Fatal, Reader};
 use bytes::Bytes;
 use std::ops::Range;
 use synod_consensus::LogIndex;
-use synod_partitions::{Batch, Partition, PartitionId, Place, Serial, TopicId};
+use synod_partitions::{Batch, Partition, PartitionId, Place, Producer, Serial, TopicId};
 
 /// A batch in its partition.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -221,6 +221,28 @@ impl Reader {
             .scan(self.layout().between(Kind::OpenTransaction, id, first..i64::MAX))
             .map(read)
             .collect()
+    }
+
+    /// The producers of a partition with their ids: all that have an open transaction, and up to `others_max` others.
+    pub fn producers(
+        &self,
+        id: PartitionId,
+        others_max: usize,
+    ) -> Result<Vec<(i64, Producer)>, Fatal> {
+        let (mut producers, mut others) = (Vec::new(), 0);
+        for found in self.view().scan(self.layout().producers(id)) {
+            let (key, record) = found?;
+            let producer = decode_producer(record)?;
+            if producer.open_at().is_none() {
+                if others == others_max {
+                    continue;
+                }
+                others += 1;
+            }
+            let (_, producer_id) = split_producer(&key)?;
+            producers.push((producer_id, producer));
+        }
+        Ok(producers)
     }
 
     /// Up to `count_max` producers whose last batch arrived before `idle_since_ms`. Reads all producers.

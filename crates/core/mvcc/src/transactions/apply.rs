@@ -4,7 +4,7 @@
 //! - A prepared record lists exactly the keys that have the transaction's intents and guards.
 //! - A part is written as one revision.
 
-use super::{Access, IntentSource, decide};
+use super::{Access, IntentSource, decide, update};
 use crate::keyspace::{Draft, Outcome, ServiceChanges};
 use crate::partitions::PartitionChanges;
 use crate::read::holds;
@@ -65,12 +65,13 @@ impl KeySpace {
         if attempt.protocol == CommitProtocol::ThreePhase && attempt.start < ledger.floor {
             return Err(Refusal::Closed { start: ledger.floor }.into());
         }
-        let intents = intents_by_key(part)?;
-        intents.keys().try_for_each(|key| draft.check_key_intent(key))?;
+        intents_by_key(part)?.keys().try_for_each(|key| draft.check_key_intent(key))?;
         if !self.has_fault(KeySpaceFault::PrepareIgnoresReads) {
             check_conditions(draft, part)?;
         }
         self.check_leases(part)?;
+        let part = update::evaluate(draft, part)?;
+        let intents = intents_by_key(&part)?;
         for (key, write) in &intents {
             draft.put_intent(key, &Intent { transaction, write: (*write).clone() });
         }
@@ -102,8 +103,9 @@ impl KeySpace {
         }
         check_conditions(draft, part)?;
         self.check_leases(part)?;
+        let part = update::evaluate(draft, part)?;
         if let Some(author) = author {
-            self.write_znodes(draft, &mut services.tree, author, part)?;
+            self.write_znodes(draft, &mut services.tree, author, &part)?;
         }
         for (key, write) in &part.writes {
             if author.is_none() || path_of(key).is_none() {
@@ -117,6 +119,8 @@ impl KeySpace {
         let missing = part.writes.iter().any(|(_, write)| match write {
             IntentWrite::Put { lease, .. } => *lease != LeaseId::NONE && !self.lease_lives(*lease),
             IntentWrite::Delete | IntentWrite::Guard | IntentWrite::Append(_) => false,
+            // A key keeps its lease even while that lingers.
+            IntentWrite::Update(_) => false,
         });
         if missing { Err(Refusal::LeaseNotFound) } else { Ok(()) }
     }
@@ -213,6 +217,7 @@ fn write_out(
         }
         IntentWrite::Append(messages) => partitions.append_committed(draft, &messages)?,
         IntentWrite::Guard => {}
+        IntentWrite::Update(_) => unreachable!("an update is evaluated before it is written"),
     }
     Ok(())
 }

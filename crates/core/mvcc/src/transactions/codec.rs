@@ -3,8 +3,8 @@
 use crate::codec::{read_all, read_compare, write_all, write_compare};
 use crate::znodes::{read_identity, write_identity};
 use crate::{
-    Attempt, Author, Commit, CommitProtocol, Fate, IntentWrite, LeaseId, Messages, Part,
-    TransactionCommand, TransactionId, VoteStep,
+    Attempt, Author, Commit, CommitProtocol, Fate, Increment, IntentWrite, LeaseId, Messages, Part,
+    TransactionCommand, TransactionId, Update, VoteStep,
 };
 use bytes::Bytes;
 use synod_codec::{DecodeError, Reader, Writer};
@@ -31,6 +31,8 @@ pub(super) mod write_tag {
     pub(crate) const DELETE: u8 = 2;
     pub(crate) const GUARD: u8 = 3;
     pub(crate) const APPEND: u8 = 4;
+    pub(crate) const UPDATE_VALUE: u8 = 5;
+    pub(crate) const INCREMENT: u8 = 6;
 }
 
 /// Writes a command, behind the tag of the service.
@@ -207,6 +209,10 @@ fn write_write(out: &mut Writer, (key, write): &(Bytes, IntentWrite)) {
         IntentWrite::Delete => out.u8(write_tag::DELETE),
         IntentWrite::Guard => out.u8(write_tag::GUARD),
         IntentWrite::Append(messages) => messages.write(out.u8(write_tag::APPEND)),
+        IntentWrite::Update(Update::Value(value)) => out.u8(write_tag::UPDATE_VALUE).bytes(value),
+        IntentWrite::Update(Update::Increment(Increment { by, min, max })) => {
+            out.u8(write_tag::INCREMENT).signed(*by).signed(*min).signed(*max)
+        }
     };
 }
 
@@ -219,6 +225,12 @@ fn read_write(input: &mut Reader) -> Result<(Bytes, IntentWrite), DecodeError> {
         write_tag::DELETE => IntentWrite::Delete,
         write_tag::GUARD => IntentWrite::Guard,
         write_tag::APPEND => IntentWrite::Append(Box::new(Messages::read(input)?)),
+        write_tag::UPDATE_VALUE => IntentWrite::Update(Update::Value(input.bytes()?)),
+        write_tag::INCREMENT => IntentWrite::Update(Update::Increment(Increment {
+            by: input.signed()?,
+            min: input.signed()?,
+            max: input.signed()?,
+        })),
         other => return Err(DecodeError::UnknownTag("intent's write", other.into())),
     };
     Ok((key, write))

@@ -1,7 +1,7 @@
 //! The commands of transactions over several groups, and their replies.
 
 use crate::key_use::{Visit, attach};
-use crate::{Command, Compare, KeyRange, KeyUse, LeaseId, Revision};
+use crate::{Command, Compare, KeyRange, KeyUse, LeaseId, Revision, Update};
 use bytes::Bytes;
 use std::fmt;
 use synod_consensus::GroupId;
@@ -68,6 +68,10 @@ impl TransactionCommand {
         for (key, write) in &part.writes {
             let key = KeyRange::single(key.clone());
             visit(if write.is_guard() { KeyUse::Read(&key) } else { KeyUse::Write(&key) })?;
+            if write.is_increment() {
+                // Its bounds reveal the value.
+                visit(KeyUse::Read(&key))?;
+            }
             if let IntentWrite::Put { lease, .. } = write {
                 attach(*lease, visit)?;
             }
@@ -150,10 +154,17 @@ impl Part {
         self.writes.iter().any(|(_, write)| matches!(write, IntentWrite::Append(_)))
     }
 
-    /// Whether it puts a key, or appends to a partition.
+    /// Whether it has an [`Update`].
+    #[must_use]
+    pub fn updates(&self) -> bool {
+        self.writes.iter().any(|(_, write)| matches!(write, IntentWrite::Update(_)))
+    }
+
+    /// Whether it puts or updates a key, or appends to a partition.
     #[must_use]
     pub fn adds_data(&self) -> bool {
         self.appends()
+            || self.updates()
             || self.writes.iter().any(|(_, write)| matches!(write, IntentWrite::Put { .. }))
     }
 }
@@ -174,6 +185,8 @@ pub enum IntentWrite {
     Guard,
     /// Append a batch. The key is not written: it only locks the partition against other commits. Needs cluster version 4.
     Append(Box<Messages>),
+    /// Write the key, depending on its current state. Needs cluster version 5.
+    Update(Update),
 }
 
 /// What a commit appends to one partition.
@@ -212,6 +225,12 @@ impl IntentWrite {
     #[must_use]
     pub fn is_guard(&self) -> bool {
         matches!(self, Self::Guard)
+    }
+
+    /// Whether this is an increment.
+    #[must_use]
+    pub fn is_increment(&self) -> bool {
+        matches!(self, Self::Update(Update::Increment(_)))
     }
 }
 

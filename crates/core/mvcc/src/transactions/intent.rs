@@ -14,7 +14,7 @@ use synod_codec::{DecodeError, Reader, Writer};
 pub struct Intent {
     /// The transaction that owns the intent.
     pub transaction: TransactionId,
-    /// What a commit does to the key.
+    /// What a commit does to the key; never an update.
     pub write: IntentWrite,
 }
 
@@ -30,7 +30,7 @@ impl Intent {
         let value_bytes = match &self.write {
             IntentWrite::Put { value, .. } => value.len(),
             IntentWrite::Append(messages) => OVERHEAD_BYTES + messages.batch.bytes().len(),
-            IntentWrite::Delete | IntentWrite::Guard => 0,
+            IntentWrite::Delete | IntentWrite::Guard | IntentWrite::Update(_) => 0,
         };
         let mut writer = Writer::with_capacity(OVERHEAD_BYTES + value_bytes);
         self.transaction.write(writer.u8(INTENT_FORM));
@@ -41,6 +41,7 @@ impl Intent {
             IntentWrite::Delete => writer.u8(write_tag::DELETE),
             IntentWrite::Guard => writer.u8(write_tag::GUARD),
             IntentWrite::Append(messages) => messages.write(writer.u8(write_tag::APPEND)),
+            IntentWrite::Update(_) => unreachable!("a prepare turns each update into a put"),
         };
         writer.into_bytes()
     }

@@ -123,11 +123,11 @@ impl ReferenceModel {
         if attempt.protocol == CommitProtocol::ThreePhase && attempt.start < floor {
             return Err(Refusal::Closed { start: floor });
         }
-        let wanted = wanted_intents(part)?;
-        for key in wanted.keys() {
+        for key in wanted_intents(part)?.keys() {
             self.check_writable(&KeyRange::single(key.clone()))?;
         }
         self.check_part(part)?;
+        let wanted = wanted_intents(&self.evaluated(part)?)?;
         if !wanted.is_empty() {
             let keys = wanted.keys().cloned().collect();
             let record = PreparedRecord { attempt: attempt.clone(), keys };
@@ -161,6 +161,17 @@ impl ReferenceModel {
         Ok(())
     }
 
+    fn evaluated(&self, part: &Part) -> Result<Part, Refusal> {
+        let mut part = part.clone();
+        for (at, (key, write)) in part.writes.iter_mut().enumerate() {
+            if let IntentWrite::Update(update) = write {
+                let put = update.as_put(self.live.get(&*key));
+                *write = put.map_err(|reason| Refusal::Update { at, reason })?;
+            }
+        }
+        Ok(part)
+    }
+
     fn commit(&mut self, Commit { part, author, attempt }: &Commit) -> Result<(), Refusal> {
         let TransactionModel { ledger, decisions, .. } = &self.transactions;
         if let Some(attempt) = attempt
@@ -178,6 +189,7 @@ impl ReferenceModel {
             self.check_znodes_readable(author, part)?;
         }
         self.check_part(part)?;
+        let part = &self.evaluated(part)?;
         if let Some(author) = author {
             self.found_tree_for(author, part)?;
         }
@@ -288,6 +300,7 @@ impl ReferenceModel {
             }
             IntentWrite::Delete if self.live.contains_key(&key) => self.delete_key(&key),
             IntentWrite::Delete | IntentWrite::Guard => {}
+            IntentWrite::Update(_) => unreachable!("an update is evaluated before it is written"),
         }
     }
 }

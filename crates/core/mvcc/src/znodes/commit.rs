@@ -98,5 +98,6 @@ pub(super) fn change_of(
         }
         IntentWrite::Delete if exists => Some(Change::Delete { path, version: None }),
         IntentWrite::Delete | IntentWrite::Guard | IntentWrite::Append(_) => None,
+        IntentWrite::Update(_) => unreachable!("an update is evaluated before it is written"),
     }
 }

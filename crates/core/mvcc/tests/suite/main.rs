@@ -20,5 +20,6 @@ mod rights;
 mod snapshot;
 mod transactions;
 mod tree;
+mod updates;
 mod watch;
 mod znode_commits;

@@ -370,6 +370,7 @@ impl From<Refusal> for Error {
             // Only the parts of commits over several groups are refused so, which have errors of their own.
             Refusal::ConditionFailed { .. }
             | Refusal::PreconditionFailed
+            | Refusal::Update { .. }
             | Refusal::Closed { .. }
             | Refusal::Paused
             | Refusal::Znode { .. }

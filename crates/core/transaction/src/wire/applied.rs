@@ -4,7 +4,8 @@
 use super::{read_one_of, write_one_of};
 use synod_codec::{DecodeError, Reader, Writer};
 use synod_mvcc::{
-    Applied, Fate, Refusal, Reply, Revision, Settlement, TransactionId, TransactionReply, VoteReply,
+    Applied, Fate, Refusal, Reply, Revision, Settlement, TransactionId, TransactionReply,
+    UpdateRefusal, VoteReply,
 };
 
 mod tag {
@@ -16,6 +17,7 @@ mod tag {
     pub(super) const OLD_RIGHTS: u8 = 6;
     pub(super) const CONDITION_FAILED: u8 = 7;
     pub(super) const CLOSED: u8 = 8;
+    pub(super) const UPDATE_REFUSED: u8 = 9;
     /// The result of another command, which no node reads.
     pub(super) const OTHER: u8 = 0;
 }
@@ -36,6 +38,8 @@ const REFUSALS: [Refusal; 6] = [
     Refusal::KeyTooLong,
     Refusal::NotPermitted,
 ];
+const UPDATE_REFUSALS: [UpdateRefusal; 3] =
+    [UpdateRefusal::KeyNotFound, UpdateRefusal::NotAnInteger, UpdateRefusal::OutOfBounds];
 
 pub(super) fn write_applied(out: &mut Writer, applied: &Applied) {
     out.signed(applied.revision.0);
@@ -54,6 +58,9 @@ pub(super) fn write_applied(out: &mut Writer, applied: &Applied) {
         Err(Refusal::Closed { start }) => drop(out.u8(tag::CLOSED).varint(*start)),
         Err(Refusal::ConditionFailed { at }) => {
             out.u8(tag::CONDITION_FAILED).varint(*at as u64);
+        }
+        Err(Refusal::Update { at, reason }) => {
+            write_one_of(out.u8(tag::UPDATE_REFUSED).varint(*at as u64), &UPDATE_REFUSALS, reason);
         }
         Err(refusal) => write_one_of(out.u8(tag::REFUSAL), &REFUSALS, refusal),
     }
@@ -76,13 +83,16 @@ pub(super) fn read_applied(input: &mut Reader) -> Result<Applied, DecodeError> {
         tag::BLOCKED => Err(Refusal::BlockedByIntent(TransactionId::read(input)?)),
         tag::OLD_RIGHTS => Err(Refusal::OldRights { required: input.varint()? }),
         tag::CLOSED => Err(Refusal::Closed { start: input.varint()? }),
-        tag::CONDITION_FAILED => {
-            let at = usize::try_from(input.varint()?);
-            Err(Refusal::ConditionFailed {
-                at: at.map_err(|_| DecodeError::Invalid("a position"))?,
-            })
-        }
+        tag::CONDITION_FAILED => Err(Refusal::ConditionFailed { at: read_position(input)? }),
+        tag::UPDATE_REFUSED => Err(Refusal::Update {
+            at: read_position(input)?,
+            reason: read_one_of(input, &UPDATE_REFUSALS)?,
+        }),
         other => return Err(DecodeError::UnknownTag("result of a command", other.into())),
     };
     Ok(Applied { revision, result: result.map(Reply::Transaction) })
+}
+
+fn read_position(input: &mut Reader) -> Result<usize, DecodeError> {
+    usize::try_from(input.varint()?).map_err(|_| DecodeError::Invalid("a position"))
 }

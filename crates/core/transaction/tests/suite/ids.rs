@@ -1,7 +1,9 @@
 //! Commits with ids: a retry is harmless, and a reported outcome is final.
 
 use crate::world::*;
-use synod_mvcc::{Command, LeaseId, Refusal, Revision, RightsCheck};
+use synod_mvcc::{
+    Command, Increment, IntentWrite, LeaseId, Refusal, Revision, RightsCheck, Update,
+};
 use synod_transaction::{Lost, Outcome, Reason, Rejection, Spec};
 
 const KEY: &str = "synod/commits/order";
@@ -51,6 +53,26 @@ fn a_failed_condition_is_final() {
     let repeated = Outcome::Failed { condition: 1, is_repeated: true };
     assert_eq!((run(&mut world, order()), settle(&mut world)), (repeated, repeated));
     assert_eq!(checks::is_atomic(&world.groups, (&[LEFT, RIGHT], "v"), &[]), Ok(false));
+}
+
+#[test]
+fn an_increment_out_of_bounds_is_a_failed_condition_behind_the_others() {
+    let increment = |by| IntentWrite::Update(Update::Increment(Increment { by, min: 0, max: 9 }));
+    for (group, condition) in [(DEFAULT, 2), (RIGHT, 3)] {
+        let mut spec = order();
+        let writes = &mut spec.parts.get_mut(&group).unwrap().part.writes;
+        writes.push((bytes("sold"), increment(1)));
+        writes.push((bytes("stock"), increment(-1)));
+
+        let mut world = World::new();
+        assert_eq!(
+            run(&mut world, spec.clone()),
+            Outcome::Failed { condition, is_repeated: false }
+        );
+        world.groups.put(group, "stock", "1").unwrap();
+        assert_eq!(run(&mut world, spec), Outcome::Failed { condition, is_repeated: true });
+        assert_eq!(world.groups.peek(group, "sold"), None);
+    }
 }
 
 #[test]

@@ -61,7 +61,7 @@ pub struct UpdateItem {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Operation {
-    #[prost(oneof = "operation::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9")]
+    #[prost(oneof = "operation::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11")]
     pub kind: ::core::option::Option<operation::Kind>,
 }
 /// Nested message and enum types in `Operation`.
@@ -86,6 +86,11 @@ pub mod operation {
         UpdateItem(super::UpdateItem),
         #[prost(message, tag = "9")]
         DeleteItem(super::Item),
+        #[prost(message, tag = "10")]
+        Increment(super::Increment),
+        /// Unlike `put`, it leaves the key attached to its lease. The key must exist, and be no znode. Needs cluster version 5.
+        #[prost(message, tag = "11")]
+        PutKeepingLease(super::Put),
     }
 }
 /// In the default key space, a put of `zk:/PATH` creates or sets a znode.
@@ -97,6 +102,23 @@ pub struct Put {
     pub key: ::prost::bytes::Bytes,
     #[prost(bytes = "bytes", tag = "3")]
     pub value: ::prost::bytes::Bytes,
+}
+/// Adds to a value that is a decimal integer of 64 bits, on condition that the sum is within the bounds. A key that does not exist
+/// counts as 0, and one that exists keeps its lease. Not for znodes. Needs cluster version 5.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Increment {
+    #[prost(string, tag = "1")]
+    pub key_space: ::prost::alloc::string::String,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub key: ::prost::bytes::Bytes,
+    /// Negative to subtract.
+    #[prost(int64, tag = "3")]
+    pub by: i64,
+    /// The lowest and the highest sum that are allowed.
+    #[prost(int64, optional, tag = "4")]
+    pub min: ::core::option::Option<i64>,
+    #[prost(int64, optional, tag = "5")]
+    pub max: ::core::option::Option<i64>,
 }
 /// A key or znode that does not exist counts as deleted.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -197,7 +219,7 @@ pub struct CommitResponse {
     #[prost(bool, tag = "2")]
     pub committed: bool,
     /// If not committed: the position, from 1, of a condition that did not hold; 0 if `Outcome` had aborted the id.
-    /// Each `Advance` counts as a further condition, behind those of the request.
+    /// Each `Advance` and `Increment` counts as a further condition, in their order, behind those of the request.
     #[prost(uint32, tag = "3")]
     pub failed_condition: u32,
     /// Whether an earlier request with this id had this outcome, so that this one changed nothing.

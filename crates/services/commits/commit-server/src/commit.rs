@@ -1,7 +1,7 @@
 //! Carries out commits, and says what became of them.
 
 use crate::calls::Client;
-use crate::errors::{aborted, certain, denied, id_taken, place, unknown, without_space};
+use crate::errors::{aborted, certain, denied, id_taken, place, refused, unknown, without_space};
 use crate::limits::DECISIONS_MAX;
 use crate::plan::{Plan, id_of};
 use crate::{Abort, Committing, Participants, ServicePlan};
@@ -15,6 +15,9 @@ use synod_service::{grant, header};
 use synod_transaction::{CommitId, Outcome, Reason, Rejection};
 use tokio::time::Instant;
 use tonic::{Code, Status};
+
+/// The cluster version from which every member can apply a [`synod_mvcc::Update`].
+const UPDATES_CLUSTER_VERSION: u32 = 5;
 
 /// Whose data a share changes.
 #[derive(Clone, Copy)]
@@ -56,6 +59,9 @@ impl Client {
         request: pb::CommitRequest,
     ) -> Result<pb::CommitResponse, Status> {
         let plan = Plan::of(&request, participants, &self.call.limits)?;
+        if plan.has_updates() {
+            self.require_updates()?;
+        }
         let outcome = match self.carry_out(&plan, &request).await {
             Ok(outcome) => outcome,
             // An earlier copy of the request may have committed, and may even be the reason.
@@ -80,6 +86,17 @@ impl Client {
             failed_condition: failed_condition.unwrap_or(0),
             is_repeated,
         })
+    }
+
+    /// Refuses updates while a member of an older release could get them.
+    fn require_updates(&self) -> Result<(), Status> {
+        if self.call.access.as_node().status().cluster_version >= UPDATES_CLUSTER_VERSION {
+            return Ok(());
+        }
+        let why = format!(
+            "increments and puts that keep a lease need cluster version {UPDATES_CLUSTER_VERSION}: run `synod cluster upgrade`"
+        );
+        Err(refused(Code::FailedPrecondition, &why))
     }
 
     /// Reports the condition that has failed, or else all that held.

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use synod_access::{Access, Failure, NoTree, Refused};
 use synod_auth::{Denied, Need};
 use synod_frontend::grpc::status;
-use synod_mvcc::{KeyRange, Part, Refusal};
+use synod_mvcc::{KeyRange, Part, Refusal, UpdateRefusal};
 use synod_service::errors::{failure, invalid};
 use synod_transaction::{READ_BYTES_MAX, Reason, Rejection};
 use tonic::{Code, Status};
@@ -72,7 +72,9 @@ pub(crate) fn denied(name: &str, uses: Option<(&Access, Part)>, failed: Failure)
     let Some((access, part)) = uses.filter(|_| is_denied) else {
         return in_key_space(name, failed);
     };
-    let read = part.conditions.iter().map(|it| (&it.range.start, true));
+    let compared = part.conditions.iter().map(|condition| &condition.range.start);
+    let increments = part.writes.iter().filter(|(_, write)| write.is_increment());
+    let read = compared.chain(increments.map(|(key, _)| key)).map(|key| (key, true));
     let mut keys = part.writes.iter().map(|(key, write)| (key, write.is_guard())).chain(read);
     let lacking = keys.find(|(key, reads)| {
         let key = KeyRange::single((*key).clone());
@@ -103,6 +105,7 @@ pub fn aborted(place: &str, part: &Part, reason: Reason) -> Status {
         Reason::Refused(Refusal::ZnodeUnreadable { at }) => {
             return acl_forbids(&part.conditions[at].range.start);
         }
+        Reason::Refused(Refusal::Update { at, reason }) => not_updated(&part.writes[at].0, reason),
         Reason::Refused(Refusal::KeysInTree) => {
             (Code::FailedPrecondition, NoTree::KeysInTheWay.to_string())
         }
@@ -170,6 +173,27 @@ pub fn check_size(place: &str, size: usize, unit: &str, limit: usize) -> Result<
 #[must_use]
 pub fn written_twice(what: &str) -> Status {
     invalid(&format!("the commit writes {what} twice: write it once"))
+}
+
+fn not_updated(key: &Bytes, reason: UpdateRefusal) -> (Code, String) {
+    let key = quoted(key);
+    match reason {
+        UpdateRefusal::KeyNotFound => (
+            Code::NotFound,
+            format!(
+                "cannot keep the lease of {key}: the key does not exist, perhaps because its lease has ended"
+            ),
+        ),
+        UpdateRefusal::NotAnInteger => (
+            Code::FailedPrecondition,
+            format!(
+                "cannot increment {key}: its value is no decimal integer of 64 bits. Put one, or delete the key"
+            ),
+        ),
+        UpdateRefusal::OutOfBounds => {
+            (Code::OutOfRange, format!("cannot increment {key}: the sum is out of bounds"))
+        }
+    }
 }
 
 fn znode(key: &Bytes, reason: synod_znodes::Refusal) -> Status {

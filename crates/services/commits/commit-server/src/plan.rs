@@ -1,6 +1,6 @@
 //! Checks the request for a commit, and splits it among the key spaces and the participants.
 
-use crate::errors::{check_size, key_in, place, written_twice};
+use crate::errors::{check_size, key_in, place, quoted, written_twice};
 use crate::limits::{COMMIT_ID_BYTES_MAX, TRANSACTION_KEY_SPACES_MAX};
 use crate::{ConditionNumbers, Participants, ServicePlan};
 use bytes::Bytes;
@@ -11,7 +11,8 @@ use synod_api::etcdserverpb::compare::{CompareResult, CompareTarget};
 use synod_api::synod::transactions::v1 as pb;
 use synod_api::synod::transactions::v1::operation::Kind;
 use synod_mvcc::{
-    Command, CommitProtocol, IntentWrite, KEY_BYTES_MAX, LEASE_TTL_SECONDS_MAX, Part, Txn,
+    Command, CommitProtocol, Increment, IntentWrite, KEY_BYTES_MAX, LEASE_TTL_SECONDS_MAX, Part,
+    Txn, Update, znode_path,
 };
 use synod_service::Limits;
 use synod_service::convert::compare;
@@ -41,7 +42,7 @@ pub(crate) struct Plan {
 #[derive(Default)]
 pub(crate) struct KeySpacePlan {
     pub(crate) part: Part,
-    /// For each condition of the part, its number in the request.
+    /// For each condition of the part, and then for each increment, its number in the request.
     pub(crate) condition_numbers: Vec<u32>,
 }
 
@@ -140,8 +141,31 @@ impl Plan {
                 self.write(&put.key_space, &put.key, IntentWrite::put(put.value.clone()))
             }
             Kind::Delete(delete) => self.write(&delete.key_space, &delete.key, IntentWrite::Delete),
+            Kind::PutKeepingLease(put) => {
+                self.update(&put.key_space, &put.key, Update::Value(put.value.clone()))
+            }
+            Kind::Increment(given) => {
+                self.update(&given.key_space, &given.key, Update::Increment(increment(given)?))?;
+                self.key_space(&given.key_space).condition_numbers.push(numbers.take());
+                Ok(())
+            }
             _ => Err(not_here()),
         }
+    }
+
+    fn update(&mut self, key_space: &str, key: &Bytes, update: Update) -> Result<(), Status> {
+        if key_space.is_empty() && znode_path(key).is_some() {
+            return Err(invalid(&format!(
+                "{} is a znode, and only a key can be incremented or keep its lease: use a put",
+                quoted(key)
+            )));
+        }
+        self.write(key_space, key, IntentWrite::Update(update))
+    }
+
+    /// Whether it increments a key, or keeps the lease of one.
+    pub(crate) fn has_updates(&self) -> bool {
+        self.key_spaces.values().any(|keys| keys.part.updates())
     }
 
     fn write(&mut self, key_space: &str, key: &Bytes, write: IntentWrite) -> Result<(), Status> {
@@ -192,6 +216,18 @@ impl Plan {
     }
 }
 
+fn increment(given: &pb::Increment) -> Result<Increment, Status> {
+    let min = given.min.unwrap_or(i64::MIN);
+    let max = given.max.unwrap_or(i64::MAX);
+    if min > max {
+        let key = key_in(&given.key_space, &given.key);
+        return Err(invalid(&format!(
+            "the increment of {key} can never succeed: its minimum {min} is above its maximum {max}"
+        )));
+    }
+    Ok(Increment { by: given.by, min, max })
+}
+
 /// The bytes of the keys and values of a part.
 fn bytes_of(part: &Part) -> usize {
     let compared = part.conditions.iter().map(|it| match &it.target {
@@ -199,8 +235,13 @@ fn bytes_of(part: &Part) -> usize {
         _ => it.range.start.len(),
     });
     let written = part.writes.iter().map(|(key, write)| match write {
-        IntentWrite::Put { value, .. } => key.len() + value.len(),
-        IntentWrite::Delete | IntentWrite::Guard | IntentWrite::Append(_) => key.len(),
+        IntentWrite::Put { value, .. } | IntentWrite::Update(Update::Value(value)) => {
+            key.len() + value.len()
+        }
+        IntentWrite::Delete
+        | IntentWrite::Guard
+        | IntentWrite::Append(_)
+        | IntentWrite::Update(Update::Increment(_)) => key.len(),
     });
     compared.chain(written).sum()
 }

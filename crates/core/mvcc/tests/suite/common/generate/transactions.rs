@@ -9,7 +9,8 @@ use proptest::prelude::*;
 use synod_consensus::GroupId;
 use synod_mvcc::{
     Attempt, Author, Commit, CommitProtocol, Compare, CompareOperator, CompareTarget, Fate,
-    IntentWrite, KeyRange, LeaseId, Messages, Part, TransactionCommand, TransactionId, VoteStep,
+    Increment, IntentWrite, KeyRange, LeaseId, Messages, Part, TransactionCommand, TransactionId,
+    Update, VoteStep,
 };
 use synod_partitions::{BatchRecipe, PartitionId, TopicId};
 
@@ -44,7 +45,13 @@ fn write() -> impl Strategy<Value = IntentWrite> {
         2 => Just(IntentWrite::Delete),
         1 => Just(IntentWrite::Guard),
         1 => messages().prop_map(|it| it.into_write().1),
+        2 => update().prop_map(IntentWrite::Update),
     ]
+}
+
+fn update() -> BoxedStrategy<Update> {
+    let increment = (-2i64..3).prop_map(|by| Update::Increment(Increment { by, min: -1, max: 3 }));
+    prop_oneof![1 => value().prop_map(Update::Value), 2 => increment].boxed()
 }
 
 fn messages() -> impl Strategy<Value = Messages> {
