@@ -31,6 +31,7 @@ Conditions compare version, created, modified, value or lease of a key with =, !
   value(a) != \"two words\"
 Operations:
   get KEY [--prefix]    put KEY VALUE [--lease ID]    del KEY [--prefix]
+  increment KEY BY [--min N] [--max N]                adds to an integer, if the sum is within bounds
   put zk:/PATH VALUE    del zk:/PATH                  on znodes
   mv s3://BUCKET/KEY s3://BUCKET/KEY                  del s3://BUCKET/KEY
   produce TOPIC [--key KEY] [--partition N] [--header NAME=VALUE]... VALUE|--tombstone
@@ -39,14 +40,14 @@ Operations:
 A condition on an item is `item TABLE KEY CONDITION [PLACEHOLDERS]`. Items, keys and expressions are
 written as in DynamoDB's API, and PLACEHOLDERS is one object with all #names and :values.
 `in KEYSPACE` before a condition or an operation names a team's key space. Key spaces, znodes, files, topics,
-items and ids cannot be combined with get, --prefix, --lease or --else.
+items, increments and ids cannot be combined with get, --prefix, --lease or --else.
 Put words with spaces, quotes, parentheses or comparison signs in double quotes, where \\\" \\\\ \\n
 \\t and \\xNN are escapes.
 
 Examples:
   synod txn --if 'version(lock) = 0' --then 'put lock me' --else 'get lock'
   synod txn --if 'value(a) = 1' --if 'value(b) = 1' --then 'put a 2' --then 'put b 2'
-  synod txn --id order-42 --if 'value(stock) = 12' --then 'put stock 11' --then 'in orders put 42 bolt'
+  synod txn --id order-42 --then 'increment stock -1 --min 0' --then 'in orders put 42 bolt'
   synod txn --then 'put paid/42 yes' --then 'produce mail --key 42 paid' --then 'advance billing orders 0 7 8'
   synod txn --then 'update-item stock {\"id\": {\"S\": \"bolt\"}} ADD sold :n {\":n\": {\"N\": \"1\"}}'
   synod txn --outcome order-42
@@ -147,7 +148,7 @@ impl Clauses<'_> {
         let request = |clause: Clause<'_, Operation>| match clause.body {
             Operation::Keys(request) => RequestOp { request: Some(request) },
             _ => {
-                unreachable!("files, topics and items need a commit")
+                unreachable!("increments, files, topics and items need a commit")
             }
         };
         TxnRequest {

@@ -20,7 +20,7 @@ use synod_client::{Compare, Error};
 const ZNODE_PREFIX: &[u8] = b"zk:/";
 
 /// What makes a transaction a commit, for messages.
-const COMMIT: &str = "`in`, znodes, files, topics, items, --id or --commit";
+const COMMIT: &str = "`in`, znodes, files, topics, items, increments, --id or --commit";
 
 /// The flags that only commits have.
 #[derive(Args, Clone, Debug)]
@@ -154,6 +154,10 @@ fn add_operation(commit: Commit, clause: &Clause<'_, Operation>) -> Result<Commi
     };
     match clause.body.clone() {
         Operation::RenameFile(source, target) => Ok(commit.rename_file(source, target)),
+        Operation::Increment(increment) => {
+            refuse_file(clause, &increment.key, "a file cannot be incremented")?;
+            Ok(commit.increment((&clause.key_space, increment.key), increment.by, increment.bounds))
+        }
         Operation::PutItem(it) => Ok(commit.put_item(it.item())),
         Operation::UpdateItem(it) => Ok(commit.update_item(it.item(), it.expression)),
         Operation::DeleteItem(it) => Ok(commit.delete_item(it.item())),
@@ -185,19 +189,25 @@ fn refuse_file<T>(clause: &Clause<'_, T>, key: &[u8], why: &str) -> Result<(), P
     if is_file { Err(syntax_error(clause.text, why)) } else { Ok(()) }
 }
 
+/// Explains the failure of the condition at a position. Those that operations imply follow those of `--if`.
+fn why_failed(at: usize, clauses: &Clauses<'_>) -> Option<String> {
+    if let Some(condition) = clauses.conditions.get(at) {
+        let text = readable(condition.text.as_bytes());
+        return Some(format!("condition {} did not hold: {text}", at + 1));
+    }
+    let mut implied = clauses.success.iter().filter_map(|clause| match clause.body {
+        Operation::Advance(_) => Some(("the consumer group is at another offset", clause.text)),
+        Operation::Increment(_) => Some(("the sum would be out of bounds", clause.text)),
+        _ => None,
+    });
+    let (why, text) = implied.nth(at - clauses.conditions.len())?;
+    Some(format!("{why}: {}", readable(text.as_bytes())))
+}
+
 fn report(answer: CommitAnswer, clauses: &Clauses<'_>) -> Report {
     let succeeded = answer.outcome == Outcome::Committed;
-    let advances = clauses.success.iter().filter(|it| matches!(it.body, Operation::Advance(_)));
-    let mut conditions =
-        clauses.conditions.iter().map(|it| it.text).chain(advances.map(|it| it.text));
-    let failed = answer.failed_condition.and_then(|at| Some((at + 1, conditions.nth(at)?)));
-    let reason = match failed {
-        Some((number, text)) if number > clauses.conditions.len() => {
-            format!("the consumer group is at another offset: {}", readable(text.as_bytes()))
-        }
-        Some((number, text)) => {
-            format!("condition {number} did not hold: {}", readable(text.as_bytes()))
-        }
+    let reason = match answer.failed_condition {
+        Some(at) => why_failed(at, clauses).unwrap_or_default(),
         None if succeeded => String::new(),
         None => "a request for its outcome came first; another try needs another id".into(),
     };
@@ -208,7 +218,7 @@ fn report(answer: CommitAnswer, clauses: &Clauses<'_>) -> Report {
         json: json!({
             "succeeded": succeeded,
             "revision": answer.revision,
-            "failed_condition": failed.map(|(number, _)| number),
+            "failed_condition": answer.failed_condition.map(|at| at + 1),
             "repeated": answer.is_repeated,
         }),
         negative: !succeeded,
@@ -261,6 +271,11 @@ mod tests {
             ("--then=put a 1|--commit=three-phase", put().protocol(Protocol::ThreePhase)),
             ("--then=put a 1|--if=in b value(c) = d", put().when_in("b", Compare::value("c", "d"))),
             ("--then=put a 1|--then=in b del c", put().delete(("b", "c"))),
+            ("--then=put a 1|--then=increment b 2", put().increment("b", 2, ..)),
+            (
+                "--then=put a 1|--then=in b increment c -1 --max 9 --min 0",
+                put().increment(("b", "c"), -1, 0..=9),
+            ),
             ("--then=put a 1|--then=put zk:/b 2", put().put("zk:/b", "2")),
             ("--then=put a 1|--then=del zk:/b", put().delete("zk:/b")),
             ("--then=put a 1|--then=del s3://shop/b", put().delete_file(("shop", "b"))),
@@ -279,6 +294,10 @@ mod tests {
             ("--else=del s3://shop/a", "--else cannot"),
             ("--id=x|--if=version(s3://shop/a) = 0", "cannot test a file"),
             ("--id=x|--then=put s3://shop/a 1", "upload the file first"),
+            ("--then=increment a", "increment KEY BY"),
+            ("--then=increment a 1.5", "with integers"),
+            ("--then=increment a 1 --min none", "with integers"),
+            ("--then=increment s3://shop/a 1", "a file cannot"),
             ("--id=|--then=put a 1", "the id is empty"),
             ("--id-lifetime=1h|--then=put a 1", "--id <ID>"),
             ("--id=x|--id-lifetime=0", "leave the flag out"),

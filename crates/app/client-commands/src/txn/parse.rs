@@ -3,6 +3,7 @@
 use super::items::ItemClause;
 use super::token::{Token, syntax_error, tokens};
 use crate::range::after_prefix;
+use std::ops::Bound;
 use std::str::FromStr;
 use synod_api::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
 use synod_api::etcdserverpb::request_op::Request;
@@ -30,6 +31,8 @@ pub(super) struct Clause<'a, T> {
 pub(super) enum Operation {
     /// One that etcd has, too.
     Keys(Request),
+    /// `increment`.
+    Increment(Increment),
     /// `mv`, with source and target.
     RenameFile(File, File),
     /// `del s3://BUCKET/KEY`.
@@ -44,6 +47,14 @@ pub(super) enum Operation {
     UpdateItem(ItemClause),
     /// `delete-item`.
     DeleteItem(ItemClause),
+}
+
+/// `increment KEY BY [--min N] [--max N]`.
+#[derive(Clone, PartialEq, Debug)]
+pub(super) struct Increment {
+    pub(super) key: Vec<u8>,
+    pub(super) by: i64,
+    pub(super) bounds: (Bound<i64>, Bound<i64>),
 }
 
 /// What `--if` tests.
@@ -158,7 +169,7 @@ fn lease_id(text: &str, given: &[u8]) -> Result<i64, Problem> {
     id(&String::from_utf8_lossy(given)).map_err(|why| syntax_error(text, &why))
 }
 
-const VERBS: &str = "an operation is `get`, `put`, `del`, `mv`, `produce`, `advance`, `put-item`, `update-item` or `delete-item`";
+const VERBS: &str = "an operation is `get`, `put`, `del`, `increment`, `mv`, `produce`, `advance`, `put-item`, `update-item` or `delete-item`";
 
 /// Parses `[in KEYSPACE]` and an operation on keys, or an operation on files, topics or items.
 pub(super) fn operation(text: &str) -> Result<Clause<'_, Operation>, Problem> {
@@ -176,6 +187,7 @@ pub(super) fn operation(text: &str) -> Result<Clause<'_, Operation>, Problem> {
         }
         b"produce" => Operation::Produce(message(&mut words)?),
         b"advance" => Operation::Advance(advance(&mut words)?),
+        b"increment" => Operation::Increment(increment(&mut words)?),
         verb => on_keys_or_files(verb, &key_space, &mut words)?,
     };
     words.end()?;
@@ -220,6 +232,17 @@ fn advance(words: &mut Words<'_>) -> Result<Advance, Problem> {
     const FORM: &str = "write `advance GROUP TOPIC PARTITION FROM TO`, with three numbers";
     let (group, topic): (String, String) = (words.parsed(FORM)?, words.parsed(FORM)?);
     Ok(Advance::new(group, topic, words.parsed(FORM)?, words.parsed(FORM)?..words.parsed(FORM)?))
+}
+
+/// Parses the rest of `increment KEY BY [--min N] [--max N]`.
+fn increment(words: &mut Words<'_>) -> Result<Increment, Problem> {
+    const FORM: &str = "write `increment KEY BY [--min N] [--max N]`, with integers of 64 bits";
+    let mut bound = |option: &str| -> Result<Bound<i64>, Problem> {
+        let Some(word) = words.option(option)? else { return Ok(Bound::Unbounded) };
+        parsed(&word).map(Bound::Included).ok_or_else(|| syntax_error(words.text, FORM))
+    };
+    let bounds = (bound("--min")?, bound("--max")?);
+    Ok(Increment { key: words.key()?, by: words.parsed(FORM)?, bounds })
 }
 
 fn parsed<T: FromStr>(word: &[u8]) -> Option<T> {

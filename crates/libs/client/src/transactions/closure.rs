@@ -2,14 +2,17 @@
 
 use super::{
     Advance, Commit, Expression, File, FoundItem, Item, Key, Message, Outcome, Protocol,
-    Transactions,
+    Transactions, pb,
 };
 use crate::{Compare, Error, KeyValue, Refusal};
 use bytes::Bytes;
+use pb::operation::Kind;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, RandomState};
+use std::ops::RangeBounds;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+use tonic::Code;
 
 /// How often a closure runs. With the backoff, it gives up after about 10 s of conflicts.
 const ATTEMPTS_MAX: u32 = 48;
@@ -29,7 +32,7 @@ pub struct Transaction {
     state: Arc<Mutex<State>>,
 }
 
-#[derive(Default, Debug)]
+#[derive(Clone, Default, Debug)]
 struct State {
     read: BTreeMap<Key, Option<KeyValue>>,
     items: Vec<FoundItem>,
@@ -38,7 +41,7 @@ struct State {
     /// The place of each key's last write among all writes, and its value; `None` deletes.
     written: BTreeMap<Key, (usize, Option<Bytes>)>,
     writes: usize,
-    /// Files, messages, offsets, id and protocol.
+    /// Increments, files, messages, offsets, id and protocol.
     commit: Commit,
 }
 
@@ -80,19 +83,22 @@ impl Transactions {
 
     /// Returns `false` after a conflict. Another run cannot help against an offset that has moved.
     async fn commit_run(&self, state: State) -> Result<bool, Error> {
-        let keys = state.read.len() + state.items.len();
-        let answer = self.commit(state.into_commit()).await?;
-        if answer.failed_condition.is_some_and(|at| at >= keys) {
-            let message =
-                "the consumer group is not at the expected offset: continue at its committed one"
-                    .into();
-            return Err(Error::Refused(Refusal {
-                code: tonic::Code::Aborted,
-                message,
-                compacted_at: None,
-            }));
+        let reads = state.read.len() + state.items.len();
+        let answer = self.commit(state.clone().into_commit()).await?;
+        let Some(implied) = answer.failed_condition.and_then(|at| at.checked_sub(reads)) else {
+            return Ok(answer.outcome == Outcome::Committed);
+        };
+        let Some(increment) = state.increment_at(implied) else {
+            let why =
+                "the consumer group is not at the expected offset: continue at its committed one";
+            return Err(refused(Code::Aborted, why.into()));
+        };
+        let why = format!("the increment of \"{}\" is out of bounds", increment.key.escape_ascii());
+        // The closure may have computed the increment from a key that has changed since.
+        if reads > 0 && !self.is_current(state).await? {
+            return Ok(false);
         }
-        Ok(answer.outcome == Outcome::Committed)
+        Err(refused(Code::OutOfRange, why))
     }
 
     /// Whether there was a moment at which all keys were as they were read.
@@ -100,10 +106,19 @@ impl Transactions {
         if state.read_requests <= 1 {
             return Ok(true);
         }
+        self.is_current(state).await
+    }
+
+    /// Whether all keys still are as they were read.
+    async fn is_current(&self, state: State) -> Result<bool, Error> {
         let (keys, seen): (Vec<_>, Vec<_>) = state.read.into_iter().unzip();
         let items = state.items.iter().map(|it| it.key.clone()).collect();
         Ok(self.read_with_items(keys, items).await? == (seen, state.items))
     }
+}
+
+fn refused(code: Code, message: String) -> Error {
+    Error::Refused(Refusal { code, message, compacted_at: None })
 }
 
 /// A random time up to a limit that doubles with each conflict.
@@ -144,6 +159,14 @@ impl Transaction {
     /// Writes a key, or creates or sets a znode. A later write of the key replaces this one.
     pub fn put(&self, key: impl Into<Key>, value: impl Into<Bytes>) {
         self.state().record_write(key.into(), Some(value.into()));
+    }
+
+    /// See [`Commit::increment`]. It does not read the key, so other commits that change the key cause no further run. If the sum is
+    /// out of bounds, the transaction ends with [`Error::Refused`] and the code `OutOfRange`.
+    ///
+    /// The transaction must not write the key again, and [`Transaction::get`] does not see the increment.
+    pub fn increment(&self, key: impl Into<Key>, by: i64, bounds: impl RangeBounds<i64>) {
+        self.amend(|commit| commit.increment(key, by, bounds));
     }
 
     /// Deletes a key or a znode.
@@ -261,6 +284,17 @@ impl State {
         self.written.insert(key, (place, value));
     }
 
+    /// The operation at a position among those that imply a condition, if it is an increment.
+    fn increment_at(&self, position: usize) -> Option<&pb::Increment> {
+        let kinds = self.commit.0.operations.iter().filter_map(|operation| operation.kind.as_ref());
+        let mut implying =
+            kinds.filter(|kind| matches!(kind, Kind::Advance(_) | Kind::Increment(_)));
+        match implying.nth(position)? {
+            Kind::Increment(increment) => Some(increment),
+            _ => None,
+        }
+    }
+
     fn has_effect(&self) -> bool {
         let commit = &self.commit.0;
         !self.written.is_empty() || !commit.operations.is_empty() || !commit.id.is_empty()
@@ -299,6 +333,16 @@ mod tests {
         assert_eq!(committed(&created), Commit::new().put("zk:/a", "3").put("zk:/a/b", "2"));
         let deleted = [("zk:/a", Some("1")), ("zk:/a/b", None), ("zk:/a", None)];
         assert_eq!(committed(&deleted), Commit::new().delete("zk:/a/b").delete("zk:/a"));
+    }
+
+    #[test]
+    fn a_failed_increment_is_told_from_an_offset_and_has_inclusive_bounds() {
+        let commit =
+            Commit::new().delete_file(("shop", "a")).advance(Advance::new("g", "t", 0, 0..1));
+        let state = State { commit: commit.increment("n", -1, 0..10), ..State::default() };
+        assert_eq!(state.increment_at(0), None);
+        let bounds = state.increment_at(1).map(|increment| (increment.min, increment.max));
+        assert_eq!(bounds, Some((Some(0), Some(9))));
     }
 
     #[test]

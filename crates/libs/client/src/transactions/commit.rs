@@ -6,6 +6,7 @@ use bytes::Bytes;
 use pb::operation::Kind;
 use std::collections::BTreeSet;
 use std::fmt;
+use std::ops::{Bound, RangeBounds};
 use std::time::Duration;
 
 /// A key with its key space. A string converts to a key of the default key space, where `zk:/PATH` is a znode, and a pair
@@ -91,6 +92,21 @@ impl Commit {
         self.then(Kind::Put(pb::Put { key_space, key, value: value.into() }))
     }
 
+    /// Adds `by` to a key whose value is a decimal integer. A key that does not exist counts as 0, and one that exists keeps its
+    /// lease. That the sum is within `bounds` counts as a condition, numbered like that of [`Commit::advance`].
+    ///
+    /// ```
+    /// # use synod_client::transactions::Commit;
+    /// let sale = Commit::new().increment("stock/bolt", -1, 0..).increment("sold/bolt", 1, ..);
+    /// ```
+    #[must_use]
+    pub fn increment(self, key: impl Into<Key>, by: i64, bounds: impl RangeBounds<i64>) -> Self {
+        let Key { key_space, key } = key.into();
+        let min = inclusive(bounds.start_bound(), 1);
+        let max = inclusive(bounds.end_bound(), -1);
+        self.then(Kind::Increment(pb::Increment { key_space, key, by, min, max }))
+    }
+
     /// Deletes a key or a znode, if it exists.
     #[must_use]
     pub fn delete(self, key: impl Into<Key>) -> Self {
@@ -117,7 +133,8 @@ impl Commit {
         self.then(Kind::Produce(message.0))
     }
 
-    /// Advances a consumer group. Its previous offset counts as a condition, behind all those on keys and items.
+    /// Advances a consumer group. Its previous offset counts as a condition, behind all those on keys and items. Those of
+    /// advances and increments are in the order of their operations.
     #[must_use]
     pub fn advance(self, advance: Advance) -> Self {
         self.then(Kind::Advance(advance.0))
@@ -206,10 +223,20 @@ impl Commit {
         let written = self.0.operations.iter().filter_map(|it| match it.kind.as_ref()? {
             Kind::Put(put) => Some(&put.key_space),
             Kind::Delete(delete) => Some(&delete.key_space),
+            Kind::Increment(increment) => Some(&increment.key_space),
             _ => None,
         });
         let compared = self.0.conditions.iter().map(|condition| &condition.key_space);
         written.chain(compared).map(String::as_str).collect()
+    }
+}
+
+/// The last number within a bound. `inwards` is the step from an excluded bound to that number.
+fn inclusive(bound: Bound<&i64>, inwards: i64) -> Option<i64> {
+    match bound {
+        Bound::Included(number) => Some(*number),
+        Bound::Excluded(number) => Some(number.saturating_add(inwards)),
+        Bound::Unbounded => None,
     }
 }
 
