@@ -73,17 +73,26 @@ pub(crate) struct Credential {
 
 impl Credential {
     /// Reads the variables of S3's clients. `user` is for the error's advice.
-    ///
-    /// Refuses the key of another store, whose secret must not be sent to this one.
     pub(crate) fn of_environment(user: &str) -> Result<Self, Problem> {
         let variable = |name| env::var(name).ok().filter(|value| !value.is_empty());
-        let fault = match (variable("AWS_ACCESS_KEY_ID"), variable("AWS_SECRET_ACCESS_KEY")) {
-            (Some(id), Some(secret)) if is_access_key_id(&id) => return Ok(Self { id, secret }),
-            (Some(_), Some(_)) => "AWS_ACCESS_KEY_ID is not the id of one of Synod's keys",
-            _ => "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are not both set",
-        };
+        match (variable("AWS_ACCESS_KEY_ID"), variable("AWS_SECRET_ACCESS_KEY")) {
+            (Some(id), Some(secret)) => Ok(Self { id, secret }),
+            _ => Err(Problem::Usage(format!(
+                "this needs an access key, but AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are not both set: `synod user key \
+                 create {user} --user root` prints both variables"
+            ))),
+        }
+    }
+
+    /// Refuses what may be the key of another store, whose secret must not be sent to this one. `advice` says how to use a
+    /// key with a chosen id.
+    pub(crate) fn require_drawn_id(&self, user: &str, advice: &str) -> Result<(), Problem> {
+        if is_access_key_id(&self.id) {
+            return Ok(());
+        }
         Err(Problem::Usage(format!(
-            "this needs an access key, but {fault}: `synod user key create {user} --user root` prints both variables"
+            "this needs an access key, but AWS_ACCESS_KEY_ID does not look like the id of one of Synod's keys: `synod user key \
+             create {user} --user root` prints both variables. If the key was created with --id, {advice}"
         )))
     }
 

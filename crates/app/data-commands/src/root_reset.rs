@@ -56,9 +56,9 @@ async fn request(flags: &ResetRootPassword) -> Result<ResetRequest, Problem> {
     if password.is_empty() {
         return Err(Problem::Usage("the new password is empty; nothing was changed".into()));
     }
-    let password = hash(password, HashCost::default()).await.map_err(Problem::Usage)?.encode();
+    let password = hash(password, HashCost::default()).await.map_err(Problem::Usage)?;
     let id = draw().map_err(|failure| Problem::Unavailable(failure.to_string()))?;
-    Ok(ResetRequest { id: u64::from_le_bytes(id), key_space: flags.keyspace.clone(), password })
+    Ok(ResetRequest::new(u64::from_le_bytes(id), flags.keyspace.clone(), password))
 }
 
 /// Waits for the outcome of a request. Those of interrupted commands may be there, too.

@@ -18,7 +18,7 @@ use std::fmt;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
-use synod_auth::{Caller, Denied, HashCost, Scram, Settings};
+use synod_auth::{Caller, Denied, HashCost, Scram, ScramHash, Settings};
 use synod_consensus::GroupId;
 use tokio::time::{Instant, timeout};
 
@@ -231,9 +231,17 @@ impl AccessControl {
     ///
     /// # Errors
     /// Group 0 cannot confirm the users.
-    pub async fn scram_of(&self, name: &str) -> Result<Scram, Failure> {
+    pub async fn scram_of(&self, name: &str, hash: ScramHash) -> Result<Scram, Failure> {
         self.0.backend.confirm_accounts().await?;
-        Ok(self.0.accounts.read().scram_of(name))
+        Ok(self.0.accounts.read().scram_of(name, hash))
+    }
+
+    /// Whether a user has a password without SCRAM keys for this hash. Only the operator may learn this.
+    #[must_use]
+    pub fn lacks_scram_keys(&self, name: &str, hash: ScramHash) -> bool {
+        let accounts = self.0.accounts.read();
+        let password = accounts.user(name).and_then(|user| user.password.as_ref());
+        password.is_some_and(|password| password.scram(hash).is_none())
     }
 
     /// Like [`AccessControl::log_in_as`], for the last step of SCRAM: see [`Scram::check_proof`]. Also returns the server's
@@ -245,13 +253,15 @@ impl AccessControl {
         &self,
         context: Context,
         name: &str,
-        (signed, proof): (&[u8], &[u8; 32]),
+        hash: ScramHash,
+        (signed, proof): (&[u8], &[u8]),
         from: Option<IpAddr>,
-    ) -> Result<(Access, [u8; 32]), Failure> {
+    ) -> Result<(Access, Vec<u8>), Failure> {
         // By the present keys: the password may have changed since the first step.
         let check = || {
             let accounts = self.0.accounts.read();
-            Some((accounts.scram_of(name).check_proof(signed, proof)?, accounts.settings().version))
+            let signature = accounts.scram_of(name, hash).check_proof(signed, proof)?;
+            Some((signature, accounts.settings().version))
         };
         let checked = self.0.logins.throttled(name, from, check).await;
         match checked.map_err(|Crowded| Failure::Refused(Refused::TooManyRequests))? {

@@ -40,7 +40,7 @@ impl AccessControl {
             Ok(caller) => caller,
             Err(_) if !needs_confirmation || is_open() => Caller::Nobody,
             Err(reason) => {
-                self.audit().refusal(refusal(id, reason, &audited));
+                self.audit().refusal(refusal(self.audited_id(id), reason, &audited));
                 return Err(denied(reason));
             }
         };
@@ -48,18 +48,32 @@ impl AccessControl {
     }
 
     fn signer(&self, id: &str, verify: &impl Fn(&str) -> bool) -> Result<Caller, Denied> {
-        let found = {
+        let (caller, secret) = {
             let accounts = self.0.accounts.read();
-            accounts.key(id).map(|key| key.user.as_str().into()).zip(accounts.secret_of(id))
+            let key = accounts.key(id).ok_or(Denied::UnknownKey)?;
+            let secret = accounts.secret_of(id).ok_or(Denied::UnknownKey)?;
+            let user = key.user.as_str().into();
+            (Caller::Key { user, id: id.into(), since: key.since() }, secret)
         };
-        let (user, secret) = found.ok_or(Denied::UnknownKey)?;
-        let caller = Caller::Key { user, id: id.into() };
         if verify(secret.reveal()) { Ok(caller) } else { Err(Denied::WrongSignature) }
+    }
+
+    /// What the audit log gets of an id. A client may have sent its secret in that place, and a chosen one can look like any id.
+    fn audited_id<'a>(&self, id: &'a str) -> &'a str {
+        let accounts = self.0.accounts.read();
+        if is_access_key_id(id) || accounts.key(id).is_some() {
+            id
+        } else if id.len() > AUDITED_KEY_BYTES_MAX {
+            "(too long)"
+        } else if accounts.has_chosen_keys() {
+            "(not shown)"
+        } else {
+            id
+        }
     }
 }
 
 fn refusal(id: &str, reason: Denied, audited: &impl Audited) -> AuditEvent {
-    let id = if id.len() > AUDITED_KEY_BYTES_MAX { "(too long)" } else { id };
     AuditEvent {
         user: None,
         address: audited.address(),

@@ -1,11 +1,17 @@
 //! The access keys with which S3's clients sign requests.
 //!
 //! Verifying a signature needs the key's secret itself, so a hash would not do. A key's secret is therefore derived
-//! from its id and the cluster's [`MasterSecret`], and no record of a key holds it.
+//! from its id and the cluster's [`MasterSecret`], and no record of a key holds it. A secret that an administrator has chosen
+//! is stored encrypted with the master secret.
 
+use crate::FilesRefusal;
 use crate::accounts::Accounts;
+use crate::limits::ACCESS_KEYS_MAX;
+use crate::sealed_secret::SealedSecret;
+use ring::digest::{SHA256, digest};
 use ring::hmac;
 use std::fmt;
+use synod_contract::access_key::{check_chosen_id, check_chosen_secret};
 
 /// In hexadecimal, a secret has 40 characters, like those of AWS.
 const SECRET_BYTES: usize = 20;
@@ -19,9 +25,27 @@ pub struct AccessKey {
     pub created_at: u64,
     /// Identifies the [`MasterSecret`], so that a restore notices a wrong one.
     pub(crate) fingerprint: [u8; 8],
+    /// `None` if the cluster has drawn the id and derives the secret.
+    pub(crate) chosen: Option<Chosen>,
 }
 
-/// The secret from which those of all access keys of a cluster are derived.
+/// What only a key with a chosen id and secret has.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct Chosen {
+    /// The version of the accounts that created the key.
+    pub(crate) since: u64,
+    pub(crate) secret: SealedSecret,
+}
+
+impl AccessKey {
+    /// Tells a chosen key from an earlier one with the same id. It is 0 for a drawn id, which never returns.
+    #[must_use]
+    pub fn since(&self) -> u64 {
+        self.chosen.as_ref().map_or(0, |chosen| chosen.since)
+    }
+}
+
+/// The secret from which those of all access keys of a cluster are derived, or with which they are encrypted.
 #[derive(Clone, PartialEq, Eq)]
 pub struct MasterSecret(pub [u8; 32]);
 
@@ -32,21 +56,36 @@ impl fmt::Debug for MasterSecret {
 }
 
 impl MasterSecret {
-    fn derive<const N: usize>(&self, text: &str) -> [u8; N] {
+    pub(crate) fn derive<const N: usize>(&self, text: &str) -> [u8; N] {
         let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &self.0), text.as_bytes());
         *tag.as_ref().first_chunk().expect("no caller asks for more than 32 bytes")
     }
 
-    /// No id is in lower case, so this reveals no key's secret.
+    /// No drawn id is in lower case, so this reveals no key's secret.
     pub(crate) fn fingerprint(&self) -> [u8; 8] {
         self.derive("fingerprint")
     }
 }
 
 /// The secret of one access key.
+#[derive(Clone, Eq)]
 pub struct KeySecret(String);
 
+impl PartialEq for KeySecret {
+    /// Compares hashes, so that the time does not reveal how much of a guess is right.
+    fn eq(&self, other: &Self) -> bool {
+        let hash = |secret: &Self| digest(&SHA256, secret.0.as_bytes());
+        hash(self).as_ref() == hash(other).as_ref()
+    }
+}
+
 impl KeySecret {
+    /// A secret that an administrator has chosen.
+    #[must_use]
+    pub fn new(secret: String) -> Self {
+        Self(secret)
+    }
+
     /// The secret as clients know it.
     #[must_use]
     pub fn reveal(&self) -> &str {
@@ -80,10 +119,49 @@ impl Accounts {
     /// The secret of an access key; `None` if there is no such key.
     #[must_use]
     pub fn secret_of(&self, id: &str) -> Option<KeySecret> {
-        let master = self.master_secret.as_ref().filter(|_| self.keys.contains_key(id))?;
+        let master = self.master_secret.as_ref()?;
+        if let Some(chosen) = &self.key(id)?.chosen {
+            return chosen.secret.open(master, id);
+        }
         let secret = master.derive::<SECRET_BYTES>(id);
         let digits = secret.iter().flat_map(|byte| [byte >> 4, byte & 15]);
         Some(KeySecret(digits.filter_map(|digit| char::from_digit(digit.into(), 16)).collect()))
+    }
+
+    /// Whether any key has a chosen id and secret.
+    #[must_use]
+    pub fn has_chosen_keys(&self) -> bool {
+        self.keys.values().any(|key| key.chosen.is_some())
+    }
+
+    /// Checks whether a user can get this key, and returns whether the user has it already. The user need not exist yet.
+    ///
+    /// # Errors
+    /// The id or the secret is malformed, the id is that of a different key, or the user has too many keys.
+    pub fn check_chosen_key(
+        &self,
+        user: &str,
+        id: &str,
+        secret: &KeySecret,
+    ) -> Result<bool, FilesRefusal> {
+        check_chosen_id(id).map_err(FilesRefusal::InvalidKey)?;
+        check_chosen_secret(secret.reveal()).map_err(FilesRefusal::InvalidKey)?;
+        let Some(key) = self.key(id) else {
+            self.check_space_for_key(user)?;
+            return Ok(false);
+        };
+        if key.user != user {
+            return Err(FilesRefusal::KeyOfOtherUser);
+        }
+        if self.secret_of(id).as_ref() != Some(secret) {
+            return Err(FilesRefusal::KeyWithOtherSecret);
+        }
+        Ok(true)
+    }
+
+    pub(crate) fn check_space_for_key(&self, user: &str) -> Result<(), FilesRefusal> {
+        let has_space = self.keys_of(user).count() < ACCESS_KEYS_MAX;
+        if has_space { Ok(()) } else { Err(FilesRefusal::TooManyKeys) }
     }
 
     /// The secret behind all access keys; `None` while there are none.
@@ -112,7 +190,8 @@ mod tests {
     #[test]
     fn a_secret_is_the_hmac_of_the_id_and_is_never_printed() {
         let (id, master) = (new_access_key_id([0; 18]), MasterSecret([7; 32]));
-        let key = AccessKey { user: "ann".into(), created_at: 0, fingerprint: [0; 8] };
+        let key =
+            AccessKey { user: "ann".into(), created_at: 0, fingerprint: [0; 8], chosen: None };
         let mut accounts = Accounts::default();
         accounts.master_secret = Some(master);
         assert!(accounts.secret_of(&id).is_none());

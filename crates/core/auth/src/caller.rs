@@ -2,6 +2,7 @@
 
 use crate::accounts::Accounts;
 use crate::rights::{Denied, Rights};
+use std::net::IpAddr;
 use std::sync::Arc;
 
 /// Who makes a request.
@@ -21,7 +22,18 @@ pub enum Caller {
         user: Arc<str>,
         /// The key's id.
         id: Arc<str>,
+        /// [`crate::AccessKey::since`] of the key whose secret has signed.
+        since: u64,
     },
+}
+
+/// How a request has reached the cluster, for the conditions of policies. `None` is not known, which must never widen access.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Channel {
+    /// The address of the client itself, and not that of a proxy.
+    pub address: Option<IpAddr>,
+    /// Whether the request had TLS all the way.
+    pub has_tls: Option<bool>,
 }
 
 impl Accounts {
@@ -34,8 +46,8 @@ impl Accounts {
             Caller::Node => return Ok(Arc::new(Rights::all())),
             _ if !self.settings.enabled => return Ok(Arc::new(Rights::all())),
             Caller::User(name, login) => (name, login),
-            Caller::Key { user, id } => {
-                let key = self.key(id).filter(|key| key.user == **user);
+            Caller::Key { user, id, since } => {
+                let key = self.key(id).filter(|key| key.user == **user && key.since() == *since);
                 return key.and_then(|key| self.rights_of(&key.user)).ok_or(Denied::UnknownKey);
             }
             Caller::Unknown => return Err(Denied::InvalidToken),

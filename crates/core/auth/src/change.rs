@@ -3,12 +3,14 @@
 //! A change becomes one command to group 0, which does nothing if another change came first: then the
 //! administrator's node decides again.
 
+use crate::access_key::Chosen;
 use crate::accounts::{Accounts, ROOT, Role, Settings, User};
-use crate::limits::{ACCESS_KEYS_MAX, NAME_BYTES_MAX};
+use crate::limits::NAME_BYTES_MAX;
 use crate::records;
+use crate::sealed_secret::SealedSecret;
 use crate::{
-    AccessKey, FilesRefusal, Grant, LimitsRefusal, LimitsUpdate, MasterSecret, Password, Realm,
-    Resource, StreamsRefusal,
+    AccessKey, FilesRefusal, Grant, KeySecret, LimitsRefusal, LimitsUpdate, MasterSecret, Password,
+    Realm, Resource, StreamsRefusal,
 };
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -88,6 +90,17 @@ pub enum Change {
         user: String,
         /// An id of [`crate::new_access_key_id`].
         id: String,
+        /// The time, in seconds since 1970.
+        created_at: u64,
+    },
+    /// Give a user an access key with a chosen id and secret, unless the user has it. It needs cluster version 5.
+    AddChosenKey {
+        /// The user.
+        user: String,
+        /// The id.
+        id: String,
+        /// The secret.
+        secret: KeySecret,
         /// The time, in seconds since 1970.
         created_at: u64,
     },
@@ -212,6 +225,7 @@ impl Change {
         matches!(
             self,
             Self::AddKey { .. }
+                | Self::AddChosenKey { .. }
                 | Self::DeleteKey { .. }
                 | Self::GrantRight { grant: Grant { resource: Resource::Files { .. }, .. }, .. }
                 | Self::RevokeRight { resource: Resource::Files { .. }, .. }
@@ -246,6 +260,17 @@ impl Change {
             && matches!(self, Self::GrantRight { grant, .. } if grant.permission == crate::Permission::Manage)
     }
 
+    /// Drops the keys for SCRAM-SHA-512 from the password that the change sets, if any.
+    pub fn drop_sha512_keys(&mut self) {
+        if let Self::AddUser { password: Some(password), .. }
+        | Self::SetPassword { password, .. }
+        | Self::ResetRoot { password }
+        | Self::Found { password } = self
+        {
+            password.drop_sha512_keys();
+        }
+    }
+
     fn resource(&self) -> Option<&Resource> {
         match self {
             Self::GrantRight { grant: Grant { resource, .. }, .. }
@@ -261,6 +286,7 @@ impl Change {
             | Self::GrantRole { .. }
             | Self::AddRole { .. }
             | Self::AddKey { .. }
+            | Self::AddChosenKey { .. }
             | Self::SetLimits { .. }
             | Self::Disable => false,
             // It may replace a wider right.
@@ -367,7 +393,23 @@ impl Change {
                 role_write(name, Some(&role))
             }
             Self::AddKey { user, id, created_at } => {
-                return accounts.add_key(user, id, *created_at, &MasterSecret(secret)).map(Some);
+                accounts.expect_user(user)?;
+                if !crate::is_access_key_id(id) || accounts.key(id).is_some() {
+                    return Err(ChangeRefusal::Invalid);
+                }
+                accounts.check_space_for_key(user).map_err(ChangeRefusal::Files)?;
+                let master = accounts.master_secret_or(secret);
+                return Ok(Some(accounts.add_key(user, id, *created_at, &master, None)));
+            }
+            Self::AddChosenKey { user, id, secret: key_secret, created_at } => {
+                accounts.expect_user(user)?;
+                if accounts.check_chosen_key(user, id, key_secret).map_err(ChangeRefusal::Files)? {
+                    return Ok(None);
+                }
+                let master = accounts.master_secret_or(secret);
+                let sealed = SealedSecret::seal(&master, id, key_secret);
+                let chosen = Some(Chosen { since: version, secret: sealed });
+                return Ok(Some(accounts.add_key(user, id, *created_at, &master, chosen)));
             }
             Self::DeleteKey { id } => {
                 accounts.key(id).ok_or(ChangeRefusal::Files(FilesRefusal::KeyNotFound))?;
@@ -426,28 +468,26 @@ impl Accounts {
     }
 
     /// `drawn` becomes the master secret if no key depends on the present one. So deleting all keys replaces a leaked one.
+    fn master_secret_or(&self, drawn: [u8; 32]) -> MasterSecret {
+        self.master_secret().cloned().unwrap_or(MasterSecret(drawn))
+    }
+
     fn add_key(
         &self,
         user: &str,
         id: &str,
         created_at: u64,
-        drawn: &MasterSecret,
-    ) -> Result<Writes, ChangeRefusal> {
-        self.expect_user(user)?;
-        if !crate::is_access_key_id(id) || self.key(id).is_some() {
-            return Err(ChangeRefusal::Invalid);
-        }
-        if self.keys_of(user).count() >= ACCESS_KEYS_MAX {
-            return Err(ChangeRefusal::Files(FilesRefusal::TooManyKeys));
-        }
-        let present = self.master_secret();
-        let fingerprint = present.unwrap_or(drawn).fingerprint();
-        let key = AccessKey { user: user.to_owned(), created_at, fingerprint };
+        master: &MasterSecret,
+        chosen: Option<Chosen>,
+    ) -> Writes {
+        let fingerprint = master.fingerprint();
+        let key = AccessKey { user: user.to_owned(), created_at, fingerprint, chosen };
         let mut writes = vec![key_write(id, Some(&key))];
-        if present.is_none() {
-            writes.push((records::master_secret_key(), Some(records::encode_master_secret(drawn))));
+        if self.master_secret().is_none() {
+            writes
+                .push((records::master_secret_key(), Some(records::encode_master_secret(master))));
         }
-        Ok(writes)
+        writes
     }
 
     fn expect_role(&self, name: &str) -> Result<Role, ChangeRefusal> {
@@ -500,7 +540,8 @@ impl Decision {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Permission;
+    use crate::{ACCESS_KEYS_MAX, Caller, Denied, Permission};
+    use synod_contract::access_key::InvalidKey;
 
     /// Accounts that are changed without a cluster.
     #[derive(Default)]
@@ -538,6 +579,16 @@ mod tests {
             let id = crate::new_access_key_id(std::array::from_fn(|at| number >> at.min(7)));
             self.change(Change::AddKey { user: user.into(), id: id.clone(), created_at: 1 })?;
             Ok(id)
+        }
+
+        fn chosen_key(&mut self, user: &str, id: &str, secret: &str) -> Result<(), ChangeRefusal> {
+            let secret = KeySecret::new(secret.into());
+            self.change(Change::AddChosenKey {
+                user: user.into(),
+                id: id.into(),
+                secret,
+                created_at: 1,
+            })
         }
 
         fn roles(&self, user: &str) -> Vec<&str> {
@@ -628,11 +679,11 @@ mod tests {
         world.user("root");
         world.grant("root", "root");
         world.change(Change::Enable).unwrap();
-        let login = crate::Caller::User("root".into(), Some(world.accounts.settings().version));
+        let login = Caller::User("root".into(), Some(world.accounts.settings().version));
         world.change(reset()).unwrap();
         assert!(world.accounts.user("root").unwrap().password.as_ref().unwrap().verify("new"));
         assert_eq!(world.roles("root"), ["root"]);
-        assert_eq!(world.accounts.require_root(&login), Err(crate::Denied::InvalidToken));
+        assert_eq!(world.accounts.require_root(&login), Err(Denied::InvalidToken));
     }
 
     #[test]
@@ -690,12 +741,68 @@ mod tests {
     }
 
     #[test]
+    fn a_chosen_key_can_be_added_again_only_as_it_is() {
+        let mut world = World::default();
+        assert_eq!(world.chosen_key("ann", "test", "a/b+c"), Err(ChangeRefusal::UserNotFound));
+        world.user("ann");
+        world.user("bob");
+        world.chosen_key("ann", "test", "a/b+c").unwrap();
+        let revision = world.revision;
+        world.chosen_key("ann", "test", "a/b+c").unwrap();
+        let long = "x".repeat(128);
+        for (user, id, secret, reason) in [
+            ("bob", "test", "a/b+c", FilesRefusal::KeyOfOtherUser),
+            ("ann", "test", "a/b+", FilesRefusal::KeyWithOtherSecret),
+            ("ann", "", "secret", FilesRefusal::InvalidKey(InvalidKey::Id)),
+            ("ann", "a:b", "secret", FilesRefusal::InvalidKey(InvalidKey::Id)),
+            ("ann", &long, "secret", FilesRefusal::InvalidKey(InvalidKey::Id)),
+            ("ann", "new", "", FilesRefusal::InvalidKey(InvalidKey::Secret)),
+            ("ann", "new", "secret\n", FilesRefusal::InvalidKey(InvalidKey::Secret)),
+            ("ann", "new", &long, FilesRefusal::InvalidKey(InvalidKey::Secret)),
+        ] {
+            assert_eq!(world.chosen_key(user, id, secret), Err(ChangeRefusal::Files(reason)));
+        }
+        assert_eq!(world.revision, revision, "nothing was written");
+        assert_eq!(world.accounts.secret_of("test").unwrap().reveal(), "a/b+c");
+    }
+
+    #[test]
+    fn a_chosen_key_keeps_the_master_secret_that_encrypts_it() {
+        let mut world = World::default();
+        world.user("ann");
+        let drawn = world.key("ann", 1).unwrap();
+        world.chosen_key("ann", "test", "secret").unwrap();
+        world.change(Change::DeleteKey { id: drawn }).unwrap();
+        world.key("ann", 2).unwrap();
+        assert_eq!(world.accounts.secret_of("test").unwrap().reveal(), "secret");
+    }
+
+    #[test]
+    fn a_signature_does_not_count_for_a_later_key_with_the_same_id() {
+        let mut world = World::default();
+        world.user("root");
+        world.grant("root", "root");
+        world.change(Change::Enable).unwrap();
+        world.chosen_key("root", "test", "leaked").unwrap();
+        let since = world.accounts.key("test").unwrap().since();
+        let signer = Caller::Key { user: "root".into(), id: "test".into(), since };
+        assert_eq!(world.accounts.require_root(&signer), Ok(()));
+        world.change(Change::DeleteKey { id: "test".into() }).unwrap();
+        world.chosen_key("root", "test", "new").unwrap();
+        assert_eq!(world.accounts.require_root(&signer), Err(Denied::UnknownKey));
+    }
+
+    #[test]
     fn deleting_an_access_key_makes_space_and_is_required_of_every_group() {
         let mut world = World::default();
         world.user("ann");
         let numbers = 0..u8::try_from(ACCESS_KEYS_MAX).unwrap();
         let ids: Vec<_> = numbers.map(|number| world.key("ann", number).unwrap()).collect();
         assert_eq!(world.key("ann", 255), Err(ChangeRefusal::Files(FilesRefusal::TooManyKeys)));
+        assert_eq!(
+            world.chosen_key("ann", "a", "b"),
+            Err(ChangeRefusal::Files(FilesRefusal::TooManyKeys))
+        );
         let delete = || Change::DeleteKey { id: ids[0].clone() };
         world.change(delete()).unwrap();
         assert_eq!(world.accounts.settings().required, world.accounts.settings().version);

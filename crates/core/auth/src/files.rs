@@ -4,6 +4,7 @@ use crate::Permission;
 use crate::limits::{ACCESS_KEYS_MAX, BUCKET_BYTES, PREFIX_BYTES_MAX};
 use std::collections::BTreeMap;
 use std::fmt;
+use synod_contract::access_key::InvalidKey;
 
 /// In a grant, this name stands for every bucket.
 pub const ALL_BUCKETS: &str = "*";
@@ -59,6 +60,14 @@ pub enum FilesRefusal {
     KeyNotFound,
     /// The user has [`ACCESS_KEYS_MAX`] keys.
     TooManyKeys,
+    /// A chosen id and secret need cluster version 5.
+    NoChosenKeys,
+    /// The chosen id or secret is malformed.
+    InvalidKey(InvalidKey),
+    /// The chosen id is that of another user's key.
+    KeyOfOtherUser,
+    /// The user has a key with the chosen id and another secret.
+    KeyWithOtherSecret,
 }
 
 impl fmt::Display for FilesRefusal {
@@ -87,6 +96,16 @@ impl fmt::Display for FilesRefusal {
             Self::TooManyKeys => write!(
                 f,
                 "a user has at most {ACCESS_KEYS_MAX} access keys: run `synod user key delete` first"
+            ),
+            Self::NoChosenKeys => f.write_str(
+                "access keys with a chosen id and secret need cluster version 5: run `synod cluster upgrade`",
+            ),
+            Self::InvalidKey(reason) => write!(f, "{reason}"),
+            Self::KeyOfOtherUser => f.write_str(
+                "this access key belongs to another user: choose another id, or run `synod user key delete` first",
+            ),
+            Self::KeyWithOtherSecret => f.write_str(
+                "this access key exists with another secret: choose another id, or run `synod user key delete` first",
             ),
         }
     }

@@ -11,6 +11,7 @@
 //! # Invariants
 //! - Whether a user may do something depends on [`Accounts`] alone, so every node decides alike.
 //! - No secret is in an error or in `Debug` output.
+//! - The record of an access key does not reveal its secret without the [`MasterSecret`].
 //! - A user who was deleted and created again has none of the old roles, tokens and access keys.
 //! - A right to keys, files, topics or consumer groups gives none to the others.
 //!
@@ -28,6 +29,8 @@ mod password;
 mod realm;
 mod records;
 mod rights;
+mod scram;
+mod sealed_secret;
 mod streams;
 mod token;
 mod transfer;
@@ -35,16 +38,17 @@ mod user_limits;
 
 pub use access_key::{AccessKey, KeySecret, MasterSecret};
 pub use accounts::{Accounts, ROOT, Role, Settings, User};
-pub use caller::Caller;
+pub use caller::{Caller, Channel};
 pub use change::{Change, ChangeRefusal, Decision};
 pub use files::{ALL_BUCKETS, FileNeed, FilesRefusal};
 pub use limits::{ACCESS_KEYS_MAX, NAME_BYTES_MAX, PASSWORD_BYTES_MAX};
 pub use login::{Known, KnownLogins, LoginKey};
-pub use password::{HashCost, Password, Salts, Scram};
+pub use password::{HashCost, Password, Salts};
 pub use realm::Realm;
 pub use records::{ACCOUNTS_PREFIX, settings_key};
 pub use rights::{Denied, Grant, Need, Permission, Resource, Rights};
-pub use streams::{GroupUse, StreamsRefusal, TableUse, TopicUse};
+pub use scram::{Scram, ScramHash};
+pub use streams::{GroupUse, StreamsRefusal, TABLE_STREAM_PREFIX, TableUse, TopicUse};
 pub use synod_contract::access_key::{is_access_key_id, new_access_key_id};
 pub use token::{Token, TokenKey};
 pub use transfer::{ForeignRole, ForeignUser};

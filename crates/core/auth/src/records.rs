@@ -3,7 +3,9 @@
 //! Cluster version 1 has none of them, and version 2 none about files or streams. A record of a later release is an error, which
 //! stops the node: it would otherwise decide by half of what is written.
 
+use crate::access_key::Chosen;
 use crate::accounts::{Role, Settings, User};
+use crate::sealed_secret::SealedSecret;
 use crate::{AccessKey, Grant, MasterSecret, Password, Permission, Resource, UserLimits};
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -192,14 +194,22 @@ fn decode_role(mut fields: Reader) -> Result<Role, DecodeError> {
 pub(crate) fn encode_access_key(key: &AccessKey) -> Bytes {
     let mut out = Writer::new();
     out.u8(FORM).string(&key.user).varint(key.created_at).raw(&key.fingerprint);
+    if let Some(Chosen { since, secret }) = &key.chosen {
+        secret.write(out.varint(*since));
+    }
     out.into_bytes()
 }
 
 fn decode_access_key(mut fields: Reader) -> Result<AccessKey, DecodeError> {
     let (user, created_at) = (fields.string()?, fields.varint()?);
     let fingerprint = read_array(&mut fields)?;
+    let chosen = if fields.remaining() == 0 { None } else { Some(decode_chosen(&mut fields)?) };
     fields.finish()?;
-    Ok(AccessKey { user, created_at, fingerprint })
+    Ok(AccessKey { user, created_at, fingerprint, chosen })
+}
+
+fn decode_chosen(fields: &mut Reader) -> Result<Chosen, DecodeError> {
+    Ok(Chosen { since: fields.varint()?, secret: SealedSecret::read(fields)? })
 }
 
 pub(crate) fn encode_limits(limits: &UserLimits) -> Bytes {
@@ -273,7 +283,12 @@ mod tests {
             Role { since: 9, grants: vec![Grant { resource, permission: Permission::Read }] };
         assert_eq!(encode_role(&role), b"\x01\x09\x01\x02\x03abc\x02p/\x01".as_slice());
         assert_eq!(decode_role(fields(encode_role(&role))), Ok(role));
-        let key = AccessKey { user: "ann".into(), created_at: 300, fingerprint: *b"12345678" };
+        let key = AccessKey {
+            user: "ann".into(),
+            created_at: 300,
+            fingerprint: *b"12345678",
+            chosen: None,
+        };
         assert_eq!(access_key_key("SY"), "auth/key/SY");
         assert_eq!(encode_access_key(&key), b"\x01\x03ann\xac\x0212345678".as_slice());
         assert_eq!(decode_access_key(fields(encode_access_key(&key))), Ok(key));

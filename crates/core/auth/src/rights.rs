@@ -266,6 +266,7 @@ impl Rights {
             Need::Read(range) => granted.readable.contains(range),
             Need::Write(range) => granted.writable.contains(range),
             Need::Files(need) => granted.files.meet(need),
+            Need::Topic(name, _) if name.starts_with(crate::TABLE_STREAM_PREFIX) => false,
             Need::Topic(name, used) => {
                 granted.topics.covering(name).any(|it| used.is_allowed_by(it))
             }

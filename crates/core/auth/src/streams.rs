@@ -7,6 +7,9 @@ use crate::{Need, Permission};
 use std::fmt;
 use synod_contract::refusals::MANAGE_NEEDS_TOPICS;
 
+/// The prefix of the topics that store the streams of tables. They show items, so no grant of topics covers them.
+pub const TABLE_STREAM_PREFIX: &str = "__dynamodb.";
+
 /// What a request does with a topic.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum TopicUse {

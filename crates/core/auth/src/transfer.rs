@@ -214,9 +214,14 @@ mod tests {
         {
             accounts.apply(&key, value).unwrap();
         }
+        let secret = crate::KeySecret::new("chosen".into());
+        let add =
+            Change::AddChosenKey { user: "ann".into(), id: "test".into(), secret, created_at: 5 };
+        accounts.carry_out(&add).unwrap();
         let backup = accounts.records([0; 32]);
         assert!(backup.is_sorted());
         assert!(!backup.iter().any(|(_, value)| value.windows(32).any(|it| it == [9; 32])));
+        assert!(!backup.iter().any(|(_, value)| value.windows(6).any(|it| it == b"chosen")));
 
         let mut saved = Accounts::of_records(backup).unwrap();
         let founded =
@@ -225,6 +230,7 @@ mod tests {
         assert_eq!(founded(&saved).keys().count(), 0);
         assert!(founded(&saved).roles().eq(accounts.roles()));
         assert!(saved.restore_master_secret(MasterSecret([9; 32])));
+        assert_eq!(founded(&saved).secret_of("test").unwrap().reveal(), "chosen");
         let secrets = [founded(&saved), accounts].map(|it| it.secret_of(&id).unwrap());
         assert_eq!(secrets[0].reveal(), secrets[1].reveal());
     }

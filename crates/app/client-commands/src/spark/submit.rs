@@ -38,6 +38,9 @@ Examples:
 /// The directory of the trust store, which differs between driver and executors. Hadoop expands it in each process.
 const TLS_DIRECTORY_VARIABLE: &str = "SYNOD_SPARK_TLS_DIR";
 
+/// Only the list of a user's keys tells a key with a chosen id from that of another store.
+const CHOSEN_KEY_ADVICE: &str = "log in as its user with --user";
+
 /// Where Spark puts the job's files for an executor: its working directory.
 const EXECUTOR_DIRECTORY: &str = ".";
 
@@ -124,14 +127,20 @@ async fn token(cluster: &Cluster, storage: &Storage) -> Result<Option<String>, P
         return Ok(None);
     }
     let credential = Credential::of_environment(cluster.user_name().unwrap_or("NAME"))?;
-    if let Some(user) = cluster.user_name() {
-        check_owner(cluster, user, &credential.id).await?;
+    match cluster.user_name() {
+        Some(user) => check_owner(cluster, user, &credential).await?,
+        None => credential.require_drawn_id("NAME", CHOSEN_KEY_ADVICE)?,
     }
     credential.tokens(&[storage.name_service()]).map(Some)
 }
 
 /// A key that was left in the environment must not give the job the rights of another user.
-async fn check_owner(cluster: &Cluster, user: &str, id: &str) -> Result<(), Problem> {
+async fn check_owner(
+    cluster: &Cluster,
+    user: &str,
+    credential: &Credential,
+) -> Result<(), Problem> {
+    let id = credential.id.as_str();
     let list = |call: Call| {
         let request = ListKeysRequest { user: user.to_owned() };
         async move { AccessClient::new(call.user_channel()).list_keys(request).await }
@@ -139,6 +148,7 @@ async fn check_owner(cluster: &Cluster, user: &str, id: &str) -> Result<(), Prob
     if cluster.client().call(Kind::Read, list).await?.keys.iter().any(|key| key.id == id) {
         return Ok(());
     }
+    credential.require_drawn_id(user, CHOSEN_KEY_ADVICE)?;
     Err(Problem::Usage(format!(
         "the access key {id} in AWS_ACCESS_KEY_ID is not one of user `{user}`: `synod user key create \
          {user} --user root` prints a new one"

@@ -141,6 +141,25 @@ async fn every_key_is_accepted_only_until_authentication_is_enabled() {
 }
 
 #[tokio::test]
+async fn a_chosen_secret_in_place_of_the_id_is_not_audited() {
+    let mut world = World::enabled().await;
+    let secret = synod_auth::KeySecret::new("hidden".into());
+    world
+        .change(Change::AddChosenKey {
+            user: "ann".into(),
+            id: "test".into(),
+            secret,
+            created_at: 0,
+        })
+        .await;
+    let ann = world.admit("test", "hidden").await.unwrap();
+    assert_eq!(ann.require_all(&write("ann/a")).await, Ok(()));
+    world.admit("test", "wrong").await.unwrap_err();
+    world.admit("hidden", "test").await.unwrap_err();
+    assert_eq!(world.refusals(), ["wrong signature: test", "unknown access key: (not shown)"]);
+}
+
+#[tokio::test]
 async fn a_key_is_refused_only_by_confirmed_accounts() {
     let world = World::enabled().await;
     let no_leader = Failure::Refused(Refused::NoLeader);

@@ -12,13 +12,15 @@ use synod_access::Audited;
 use tonic::codegen::http::{Extensions, Uri};
 
 /// The calls of administrators that change nothing and copy no data. Only their refusals are logged.
-pub(super) const ONLY_SHOWING: [&str; 18] = [
+pub(super) const ONLY_SHOWING: [&str; 20] = [
     "/etcdserverpb.Auth/RoleGet",
     "/etcdserverpb.Auth/RoleList",
     "/etcdserverpb.Auth/UserGet",
     "/etcdserverpb.Auth/UserList",
     "/etcdserverpb.Maintenance/Hash",
     "/etcdserverpb.Maintenance/HashKV",
+    "/synod.access.v1.Access/CheckKey",
+    "/synod.access.v1.Access/CheckPassword",
     "/synod.access.v1.Access/ListKeys",
     "/synod.access.v1.Access/ListLimits",
     "/synod.access.v1.Access/ListRights",

@@ -43,7 +43,7 @@ impl NodeHandle {
     pub(crate) async fn carry_out_accounts(
         self,
         group: GroupId,
-        change: Change,
+        mut change: Change,
         caller: Caller,
     ) -> Result<(), Failure> {
         let refused = |reason| Failure::Refused(Refused::Accounts(reason));
@@ -51,6 +51,10 @@ impl NodeHandle {
             return Err(refused(ChangeRefusal::OldCluster));
         }
         let copy = self.accounts_of(group)?;
+        // Only Kafka's clients use these keys, and a key space may be restored into an older cluster.
+        if copy.realm != Realm::Cluster || self.cluster_version() < ClusterVersion::V5 {
+            change.drop_sha512_keys();
+        }
         let (required, changed_at) = loop {
             self.linearize(&META).await?;
             let meta = self.reader(&META)?;
@@ -118,6 +122,10 @@ impl NodeHandle {
             Err(ChangeRefusal::Streams(StreamsRefusal::NoTables))
         } else if change.lets_manage_files() && self.cluster_version() < ClusterVersion::V4 {
             Err(ChangeRefusal::Files(FilesRefusal::NoManage))
+        } else if matches!(change, Change::AddChosenKey { .. })
+            && self.cluster_version() < ClusterVersion::V5
+        {
+            Err(ChangeRefusal::Files(FilesRefusal::NoChosenKeys))
         } else if self.cluster_version() < ClusterVersion::V3 {
             Err(too_early)
         } else {

@@ -16,8 +16,9 @@ pub(crate) fn account_commands(realm: Realm, accounts: &Accounts) -> Result<Vec<
     let (mut commands, mut change, mut bytes) = (Vec::new(), PutIfUnchanged::default(), 0);
     let mut accounts = accounts.clone();
     if realm != Realm::Cluster {
-        // The users of a key space have no limits, and its cluster may be too old to read any.
+        // The users of a key space have no limits and no Kafka, and its cluster may be too old to read either.
         accounts.clear_limits();
+        accounts.drop_sha512_keys();
     }
     let mut records = accounts.founding_records(draw()?).into_iter().peekable();
     while let Some((key, value)) = records.next() {

@@ -50,10 +50,14 @@ pub fn key_space_refused(reason: KeySpaceRefusal) -> Status {
 #[must_use]
 pub fn files_refused(reason: FilesRefusal) -> Status {
     let code = match reason {
-        FilesRefusal::InvalidBucket | FilesRefusal::PrefixTooLong => Code::InvalidArgument,
+        FilesRefusal::InvalidBucket | FilesRefusal::PrefixTooLong | FilesRefusal::InvalidKey(_) => {
+            Code::InvalidArgument
+        }
+        FilesRefusal::KeyOfOtherUser | FilesRefusal::KeyWithOtherSecret => Code::AlreadyExists,
         FilesRefusal::KeyNotFound => Code::NotFound,
         FilesRefusal::OldCluster
         | FilesRefusal::NoManage
+        | FilesRefusal::NoChosenKeys
         | FilesRefusal::KeySpace
         | FilesRefusal::TooManyKeys => Code::FailedPrecondition,
     };

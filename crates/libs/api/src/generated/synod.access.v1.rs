@@ -125,6 +125,11 @@ pub mod stream_right {
 pub struct CreateKeyRequest {
     #[prost(string, tag = "1")]
     pub user: ::prost::alloc::string::String,
+    /// Both or neither. They need cluster version 5, and older releases ignore them: call CheckKey first.
+    #[prost(string, tag = "2")]
+    pub id: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub secret: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CreateKeyResponse {
@@ -134,11 +139,53 @@ pub struct CreateKeyResponse {
     >,
     #[prost(string, tag = "2")]
     pub id: ::prost::alloc::string::String,
+    /// Empty if it was chosen.
     #[prost(string, tag = "3")]
     pub secret: ::prost::alloc::string::String,
     /// The cluster had no key, so it has drawn a new master secret.
     #[prost(bool, tag = "4")]
     pub has_new_master_secret: bool,
+    /// The user had this chosen key already.
+    #[prost(bool, tag = "5")]
+    pub existed: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CheckKeyRequest {
+    #[prost(string, tag = "1")]
+    pub user: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub id: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub secret: ::prost::alloc::string::String,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CheckKeyResponse {
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<
+        super::super::super::etcdserverpb::ResponseHeader,
+    >,
+    /// The user has this key. Otherwise, the id is free.
+    #[prost(bool, tag = "2")]
+    pub exists: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CheckPasswordRequest {
+    #[prost(string, tag = "1")]
+    pub user: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub password: ::prost::alloc::string::String,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CheckPasswordResponse {
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<
+        super::super::super::etcdserverpb::ResponseHeader,
+    >,
+    #[prost(bool, tag = "2")]
+    pub matches: bool,
+    /// False for a user who can only use certificates and access keys.
+    #[prost(bool, tag = "3")]
+    pub has_password: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ListKeysRequest {
@@ -381,7 +428,8 @@ pub mod access_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// The response is the only one that has the key's secret.
+        /// The response is the only one that has a drawn key's secret. With a chosen id and secret, the call can be repeated; it fails
+        /// with ALREADY_EXISTS if the id has another user or secret.
         pub async fn create_key(
             &mut self,
             request: impl tonic::IntoRequest<super::CreateKeyRequest>,
@@ -404,6 +452,56 @@ pub mod access_client {
             let mut req = request.into_request();
             req.extensions_mut()
                 .insert(GrpcMethod::new("synod.access.v1.Access", "CreateKey"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Fails as CreateKey would with a chosen id and secret, but changes nothing. The user need not exist yet.
+        pub async fn check_key(
+            &mut self,
+            request: impl tonic::IntoRequest<super::CheckKeyRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::CheckKeyResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/synod.access.v1.Access/CheckKey",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("synod.access.v1.Access", "CheckKey"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Compares a password with that of a user, without a login. For administrators.
+        pub async fn check_password(
+            &mut self,
+            request: impl tonic::IntoRequest<super::CheckPasswordRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::CheckPasswordResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/synod.access.v1.Access/CheckPassword",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("synod.access.v1.Access", "CheckPassword"));
             self.inner.unary(req, path, codec).await
         }
         /// Users may list their own keys.
@@ -668,12 +766,29 @@ pub mod access_server {
     /// Generated trait containing gRPC methods that should be implemented for use with AccessServer.
     #[async_trait]
     pub trait Access: std::marker::Send + std::marker::Sync + 'static {
-        /// The response is the only one that has the key's secret.
+        /// The response is the only one that has a drawn key's secret. With a chosen id and secret, the call can be repeated; it fails
+        /// with ALREADY_EXISTS if the id has another user or secret.
         async fn create_key(
             &self,
             request: tonic::Request<super::CreateKeyRequest>,
         ) -> std::result::Result<
             tonic::Response<super::CreateKeyResponse>,
+            tonic::Status,
+        >;
+        /// Fails as CreateKey would with a chosen id and secret, but changes nothing. The user need not exist yet.
+        async fn check_key(
+            &self,
+            request: tonic::Request<super::CheckKeyRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::CheckKeyResponse>,
+            tonic::Status,
+        >;
+        /// Compares a password with that of a user, without a login. For administrators.
+        async fn check_password(
+            &self,
+            request: tonic::Request<super::CheckPasswordRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::CheckPasswordResponse>,
             tonic::Status,
         >;
         /// Users may list their own keys.
@@ -858,6 +973,94 @@ pub mod access_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = CreateKeySvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/synod.access.v1.Access/CheckKey" => {
+                    #[allow(non_camel_case_types)]
+                    struct CheckKeySvc<T: Access>(pub Arc<T>);
+                    impl<T: Access> tonic::server::UnaryService<super::CheckKeyRequest>
+                    for CheckKeySvc<T> {
+                        type Response = super::CheckKeyResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::CheckKeyRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Access>::check_key(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = CheckKeySvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/synod.access.v1.Access/CheckPassword" => {
+                    #[allow(non_camel_case_types)]
+                    struct CheckPasswordSvc<T: Access>(pub Arc<T>);
+                    impl<
+                        T: Access,
+                    > tonic::server::UnaryService<super::CheckPasswordRequest>
+                    for CheckPasswordSvc<T> {
+                        type Response = super::CheckPasswordResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::CheckPasswordRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Access>::check_password(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = CheckPasswordSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -7,13 +7,17 @@ use synod_api::etcdserverpb::ResponseHeader;
 use synod_api::synod::access::v1 as pb;
 use synod_api::synod::access::v1::stream_right::{Allowed, Kind};
 use synod_auth::{
-    AccessKey, Accounts, Change, FilesRefusal, Grant, LimitsUpdate, Permission, Resource,
-    UserLimits, new_access_key_id,
+    AccessKey, Accounts, Change, FilesRefusal, Grant, KeySecret, LimitsUpdate, Permission,
+    Resource, UserLimits, new_access_key_id,
 };
 use synod_etcd_server::{allowed_by, type_allowing};
 use synod_service::errors::{Error, failure, files_refused};
 use synod_service::{Call, ServiceBase, header};
+use tokio::task::spawn_blocking;
 use tonic::{Request, Response, Status};
+
+/// The cluster version from which the id and the secret of an access key can be chosen.
+const CHOSEN_KEYS_VERSION: u32 = 5;
 
 /// The service.
 pub(crate) struct Access(pub(crate) ServiceBase);
@@ -24,16 +28,42 @@ impl pb::access_server::Access for Access {
         &self,
         request: Request<pb::CreateKeyRequest>,
     ) -> Result<Response<pb::CreateKeyResponse>, Status> {
-        let (call, pb::CreateKeyRequest { user }) = self.0.admit(request)?;
-        let id = new_access_key_id(draw().map_err(failure)?);
-        let created_at = call.access.environment().clock.now_ms() / 1000;
-        let header = change(&call, Change::AddKey { user, id: id.clone(), created_at }).await?;
-        // Reads the local accounts: a confirmed read could fail, and the new key's secret would never be shown.
-        let accounts = call.access.known_accounts();
-        let deleted = || files_refused(FilesRefusal::KeyNotFound);
-        let secret = accounts.secret_of(&id).ok_or_else(deleted)?.reveal().to_owned();
-        let has_new_master_secret = accounts.keys().nth(1).is_none();
-        Ok(Response::new(pb::CreateKeyResponse { header, id, secret, has_new_master_secret }))
+        let (call, pb::CreateKeyRequest { user, id, secret }) = self.0.admit(request)?;
+        let created = if id.is_empty() && secret.is_empty() {
+            create_drawn_key(&call, user).await?
+        } else {
+            create_chosen_key(&call, user, id, KeySecret::new(secret)).await?
+        };
+        Ok(Response::new(created))
+    }
+
+    async fn check_key(
+        &self,
+        request: Request<pb::CheckKeyRequest>,
+    ) -> Result<Response<pb::CheckKeyResponse>, Status> {
+        let (call, pb::CheckKeyRequest { user, id, secret }) = self.0.admit(request)?;
+        let exists = has_chosen_key(&call, &user, &id, &KeySecret::new(secret)).await?;
+        let versions = call.access.cluster_versions().await.map_err(failure)?;
+        if !exists && versions.version < CHOSEN_KEYS_VERSION {
+            return Err(files_refused(FilesRefusal::NoChosenKeys));
+        }
+        let header = Some(header::without_revision(&call));
+        Ok(Response::new(pb::CheckKeyResponse { header, exists }))
+    }
+
+    async fn check_password(
+        &self,
+        request: Request<pb::CheckPasswordRequest>,
+    ) -> Result<Response<pb::CheckPasswordResponse>, Status> {
+        let (call, pb::CheckPasswordRequest { user, password }) = self.0.admit(request)?;
+        let found = read_as_root(&call, |accounts| accounts.user(&user).cloned()).await?;
+        let stored = found.ok_or(Error::UserNotFound)?.password;
+        let has_password = stored.is_some();
+        let verifying =
+            spawn_blocking(move || stored.is_some_and(|stored| stored.verify(&password)));
+        let matches = verifying.await.expect("hashing does not panic");
+        let header = Some(header::without_revision(&call));
+        Ok(Response::new(pb::CheckPasswordResponse { header, matches, has_password }))
     }
 
     async fn list_keys(
@@ -70,9 +100,7 @@ impl pb::access_server::Access for Access {
             let secret = accounts.master_secret().map(|secret| Bytes::copy_from_slice(&secret.0));
             accounts.settings().enabled.then_some(secret.unwrap_or_default())
         };
-        // Read first: a check before it could pass only because authentication was still disabled.
-        let secret = call.access.read_accounts(read).await.map_err(failure)?;
-        call.require_root().await?;
+        let secret = read_as_root(&call, read).await?;
         let master_secret = secret.ok_or_else(secret_needs_authentication)?;
         let header = Some(header::without_revision(&call));
         Ok(Response::new(pb::ExportSecretResponse { header, master_secret }))
@@ -174,6 +202,59 @@ impl pb::access_server::Access for Access {
         let header = Some(header::without_revision(&call));
         Ok(Response::new(pb::ListLimitsResponse { header, limits }))
     }
+}
+
+async fn create_drawn_key(call: &Call, user: String) -> Result<pb::CreateKeyResponse, Status> {
+    let id = new_access_key_id(draw().map_err(failure)?);
+    let created_at = unix_seconds(call);
+    let header = change(call, Change::AddKey { user, id: id.clone(), created_at }).await?;
+    // Reads the local accounts: a confirmed read could fail, and the new key's secret would never be shown.
+    let accounts = call.access.known_accounts();
+    let deleted = || files_refused(FilesRefusal::KeyNotFound);
+    let secret = accounts.secret_of(&id).ok_or_else(deleted)?.reveal().to_owned();
+    let has_new_master_secret = accounts.keys().count() == 1;
+    Ok(pb::CreateKeyResponse { header, id, secret, has_new_master_secret, existed: false })
+}
+
+async fn create_chosen_key(
+    call: &Call,
+    user: String,
+    id: String,
+    secret: KeySecret,
+) -> Result<pb::CreateKeyResponse, Status> {
+    let existed = has_chosen_key(call, &user, &id, &secret).await?;
+    let mut response = pb::CreateKeyResponse { id: id.clone(), existed, ..Default::default() };
+    if existed {
+        response.header = Some(header::without_revision(call));
+    } else {
+        let add = Change::AddChosenKey { user, id, secret, created_at: unix_seconds(call) };
+        response.header = change(call, add).await?;
+        response.has_new_master_secret = call.access.known_accounts().keys().count() == 1;
+    }
+    Ok(response)
+}
+
+/// See [`Accounts::check_chosen_key`].
+async fn has_chosen_key(
+    call: &Call,
+    user: &str,
+    id: &str,
+    secret: &KeySecret,
+) -> Result<bool, Status> {
+    let checked = read_as_root(call, |accounts| accounts.check_chosen_key(user, id, secret));
+    checked.await?.map_err(files_refused)
+}
+
+/// Reads what only administrators may learn.
+async fn read_as_root<T>(call: &Call, read: impl FnOnce(&Accounts) -> T) -> Result<T, Status> {
+    // Read first: a check before it could pass only because authentication was still disabled.
+    let found = call.access.read_accounts(read).await.map_err(failure)?;
+    call.require_root().await?;
+    Ok(found)
+}
+
+fn unix_seconds(call: &Call) -> u64 {
+    call.access.environment().clock.now_ms() / 1000
 }
 
 /// Carries out a change, and returns the header of the response.

@@ -17,7 +17,6 @@ use reply::Reply;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use synod_access::{Access, AuditedRequest, Credentials, draw};
-use synod_auth::is_access_key_id;
 use synod_frontend::accounting::{HttpThrottle, WAIT_MAX};
 use synod_frontend::grpc::address_of;
 use synod_frontend::http::Services;
@@ -195,8 +194,7 @@ impl Api {
         let access = match parts.headers.get(AUTHORIZATION) {
             Some(header) => {
                 let token = Token::parse(header.as_bytes()).unwrap_or_default();
-                // Text that is no id may be a secret, so the audit log does not get it.
-                let id = if is_access_key_id(&token.key_id) { &token.key_id } else { "(invalid)" };
+                let id = if token.key_id.is_empty() { "(invalid)" } else { &token.key_id };
                 control.admit_key(context, id, |secret| token.is_of(secret), audited).await?
             }
             None => control.admit(context, Credentials::default()).for_request(audited),

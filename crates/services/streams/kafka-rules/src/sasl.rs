@@ -1,4 +1,4 @@
-//! The messages of the SASL mechanisms PLAIN (RFC 4616) and SCRAM-SHA-256 (RFC 5802, RFC 7677), on the server's side.
+//! The messages of the SASL mechanisms PLAIN (RFC 4616), SCRAM-SHA-256 and SCRAM-SHA-512 (RFC 5802, RFC 7677), on the server's side.
 //!
 //! This module only reads and writes them. Passwords and proofs are checked where the users are.
 
@@ -16,11 +16,13 @@ pub enum Mechanism {
     Plain,
     /// Each side proves that it knows the password, without sending it.
     ScramSha256,
+    /// Like SCRAM-SHA-256, with another hash function.
+    ScramSha512,
 }
 
 impl Mechanism {
     /// All that are offered.
-    pub const ALL: [Self; 2] = [Self::Plain, Self::ScramSha256];
+    pub const ALL: [Self; 3] = [Self::Plain, Self::ScramSha256, Self::ScramSha512];
 
     /// The name in a handshake.
     #[must_use]
@@ -28,6 +30,7 @@ impl Mechanism {
         match self {
             Self::Plain => "PLAIN",
             Self::ScramSha256 => "SCRAM-SHA-256",
+            Self::ScramSha512 => "SCRAM-SHA-512",
         }
     }
 }
@@ -149,8 +152,8 @@ pub struct Challenge {
 pub struct Proof {
     /// The `AuthMessage` of RFC 5802: the exchange up to the proof.
     pub signed: String,
-    /// The `ClientProof`.
-    pub proof: [u8; 32],
+    /// The `ClientProof`. Its length is not checked yet.
+    pub proof: Vec<u8>,
 }
 
 impl Challenge {
@@ -172,7 +175,7 @@ impl Challenge {
     /// See [`BadMessage`].
     pub fn read_proof(&self, message: &[u8]) -> Result<Proof, BadMessage> {
         let (rest, proof) = text_of(message)?.rsplit_once(",p=").ok_or(BadMessage::Malformed)?;
-        let proof = STANDARD.decode(proof).ok().and_then(|proof| proof.try_into().ok());
+        let proof = STANDARD.decode(proof).ok();
         let mut attributes = rest.split(',');
         let header = value_of(attributes.next(), "c=")?;
         let nonce = value_of(attributes.next(), "r=")?;
@@ -187,7 +190,7 @@ impl Challenge {
 
 /// The server's last message of SCRAM.
 #[must_use]
-pub fn server_final(signature: &[u8; 32]) -> String {
+pub fn server_final(signature: &[u8]) -> String {
     format!("v={}", STANDARD.encode(signature))
 }
 
@@ -263,6 +266,6 @@ mod tests {
         assert!(signed("c=biws,r=CCYWJj").is_ok());
         assert_eq!(signed("c=biws,r=CYWJk"), Err(BadMessage::OtherExchange));
         assert_eq!(signed("c=eSws,r=CYWJj"), Err(BadMessage::OtherExchange));
-        assert!(challenge.read_proof(b"c=biws,r=CYWJj,p=YWJj").is_err());
+        assert!(challenge.read_proof(b"c=biws,r=CYWJj,p=*").is_err());
     }
 }

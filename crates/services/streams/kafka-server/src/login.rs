@@ -13,12 +13,16 @@ use synod_access::{
     Access, AccessControl, AuditEvent, AuditResult, AuditedRequest, Context, Credentials, Failure,
     Refused, draw,
 };
-use synod_auth::{Denied, NAME_BYTES_MAX, Need};
+use synod_auth::{Denied, NAME_BYTES_MAX, Need, ScramHash};
 use synod_frontend::{Frontend, Peer};
 use synod_kafka_rules::sasl::{self, BadMessage, Challenge, ClientFirst, Mechanism, Plain, Proof};
 use synod_kafka_wire::sasl_authenticate::SaslAuthenticateResponse;
 use synod_kafka_wire::sasl_handshake::SaslHandshakeResponse;
 use synod_kafka_wire::{ApiKey, ErrorCode, MAX_FRAME_BYTES};
+
+/// The client cannot be told whether this is the reason: it would learn that the user exists.
+const SHA512_ADVICE: &str = "If the password was set before the cluster offered SCRAM-SHA-512, use SCRAM-SHA-256, or set it \
+                             again with `synod user passwd`, after `synod cluster upgrade`";
 
 /// See the module's documentation.
 pub(crate) struct Login {
@@ -35,7 +39,7 @@ pub(crate) struct Login {
 enum Step {
     Handshake,
     First(Mechanism),
-    Proof(Challenge),
+    Proof(ScramHash, Challenge),
     LoggedIn,
     Failed,
 }
@@ -45,6 +49,8 @@ enum Rejected {
     OutOfOrder,
     Message(BadMessage),
     Denied(String, Denied),
+    /// A proof of this user for SCRAM-SHA-512 is wrong, or the stored password has no keys to check it.
+    Sha512Proof(String),
     Undecided(Failure),
 }
 
@@ -86,7 +92,7 @@ impl Login {
     }
 
     fn is_under_way(&self) -> bool {
-        matches!(self.step, Step::First(_) | Step::Proof(_))
+        matches!(self.step, Step::First(_) | Step::Proof(..))
     }
 
     /// Whether the next frame is for [`Login::bare_message`].
@@ -163,6 +169,7 @@ impl Login {
             Err(Rejected::Denied(user, reason)) => {
                 (failed, self.audit(format!("name={user}"), reason.to_string()))
             }
+            Err(Rejected::Sha512Proof(user)) => (failed, self.refuse_sha512_proof(&user)),
         };
         let error_message = Some(format!("Authentication failed: {text}"));
         Ok(SaslAuthenticateResponse { error_code, error_message, ..Default::default() })
@@ -175,6 +182,17 @@ impl Login {
         let length = u32::try_from(auth_bytes.len()).expect("the messages of SASL are short");
         error_message
             .map_or_else(|| Ok([&length.to_be_bytes()[..], &auth_bytes].concat().into()), Err)
+    }
+
+    /// Logs the exact reason, and returns the text for the client.
+    fn refuse_sha512_proof(&self, user: &str) -> String {
+        let reason = if self.access_control.lacks_scram_keys(user, ScramHash::Sha512) {
+            "the stored password has no keys for SCRAM-SHA-512: set it again".to_owned()
+        } else {
+            Denied::WrongLogin.to_string()
+        };
+        self.audit(format!("name={user}"), reason);
+        format!("{}. {SHA512_ADVICE}", Denied::WrongLogin)
     }
 
     /// Logs a refused login, and returns `reason`.
@@ -206,26 +224,47 @@ impl Login {
                 }
             }
             Step::First(Mechanism::ScramSha256) => {
-                let first = ClientFirst::read(message)?;
-                let keys = control.scram_of(first.user()).await.map_err(Rejected::Undecided)?;
-                let random = draw::<24>().map_err(Rejected::Undecided)?;
-                let challenge = first.challenge(&random, keys.salt(), keys.iterations());
-                let response = challenge.message().to_owned().into();
-                self.step = Step::Proof(challenge);
-                return Ok(response);
+                return self.challenge(ScramHash::Sha256, message).await;
             }
-            Step::Proof(challenge) => {
-                let (Proof { signed, proof }, user) =
-                    (challenge.read_proof(message)?, challenge.user());
-                let checked = control
-                    .log_in_by_proof(context, user, (signed.as_bytes(), &proof), self.address)
-                    .await;
-                let (access, signature) = checked.map_err(|it| Rejected::of(user, it))?;
-                (access, sasl::server_final(&signature).into())
+            Step::First(Mechanism::ScramSha512) => {
+                return self.challenge(ScramHash::Sha512, message).await;
             }
+            Step::Proof(hash, challenge) => self.check_proof(hash, &challenge, message).await?,
             Step::Handshake | Step::LoggedIn | Step::Failed => return Err(Rejected::OutOfOrder),
         };
         (self.access, self.step) = (access, Step::LoggedIn);
         Ok(response)
+    }
+
+    /// Responds to the first message of SCRAM.
+    async fn challenge(&mut self, hash: ScramHash, message: &[u8]) -> Result<Bytes, Rejected> {
+        let first = ClientFirst::read(message)?;
+        let keys = self.access_control.scram_of(first.user(), hash).await;
+        let keys = keys.map_err(Rejected::Undecided)?;
+        let random = draw::<24>().map_err(Rejected::Undecided)?;
+        let challenge = first.challenge(&random, keys.salt(), keys.iterations());
+        let response = challenge.message().to_owned().into();
+        self.step = Step::Proof(hash, challenge);
+        Ok(response)
+    }
+
+    /// Checks the last message of SCRAM, and returns the user's access and the server's last message.
+    async fn check_proof(
+        &self,
+        hash: ScramHash,
+        challenge: &Challenge,
+        message: &[u8],
+    ) -> Result<(Access, Bytes), Rejected> {
+        let Proof { signed, proof } = challenge.read_proof(message)?;
+        let (context, user) = (self.context.clone(), challenge.user());
+        let claim = (signed.as_bytes(), proof.as_slice());
+        let checked = self.access_control.log_in_by_proof(context, user, hash, claim, self.address);
+        match checked.await.map_err(|failure| Rejected::of(user, failure)) {
+            Ok((access, signature)) => Ok((access, sasl::server_final(&signature).into())),
+            Err(Rejected::Denied(user, Denied::WrongLogin)) if hash == ScramHash::Sha512 => {
+                Err(Rejected::Sha512Proof(user))
+            }
+            Err(other) => Err(other),
+        }
     }
 }
