@@ -23,7 +23,7 @@ pub use transactions::{Share, ShareFailure};
 use crate::{AccessControl, Backend, Context, Failure, Refused};
 use request::Request;
 use std::sync::Arc;
-use synod_auth::{Caller, Denied};
+use synod_auth::{Caller, Channel, Denied};
 use synod_consensus::GroupId;
 
 /// The cluster as one caller may use it. The calls are those of [`Backend`] and
@@ -33,12 +33,25 @@ pub struct Access {
     access_control: AccessControl,
     context: Context,
     caller: Caller,
+    channel: Channel,
     request: Option<Arc<Request>>,
 }
 
 impl Access {
     pub(crate) fn new(access_control: AccessControl, context: Context, caller: Caller) -> Self {
-        Self { access_control, context, caller, request: None }
+        Self { access_control, context, caller, channel: Channel::default(), request: None }
+    }
+
+    /// The same caller, whose request has arrived over this channel.
+    #[must_use]
+    pub fn over(self, channel: Channel) -> Self {
+        Self { channel, ..self }
+    }
+
+    /// How the request has arrived. Nothing is known unless the protocol has [said it](Access::over).
+    #[must_use]
+    pub fn channel(&self) -> Channel {
+        self.channel
     }
 
     /// The same for this node itself.

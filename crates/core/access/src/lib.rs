@@ -107,6 +107,7 @@ pub use status::{
     ClusterVersions, Identity, Leadership, MemberVersion, NodeMetrics, StageDurations,
     StateMetrics, Status,
 };
+pub use synod_auth::Channel;
 pub use synod_catalog::BackupRecord;
 pub use synod_clock::ClusterClock;
 pub use synod_contract::proxies::{PROXIES_TOPIC, PROXY_REPORT_INTERVAL, ProxyReport};
