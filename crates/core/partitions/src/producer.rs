@@ -120,6 +120,12 @@ impl Producer {
         self.arrival_ms < time_ms && self.open_at().is_none()
     }
 
+    /// The sequence of its last record; `None` if the partition has only a marker of it.
+    #[must_use]
+    pub fn last_sequence(&self) -> Option<i32> {
+        self.recent.last().map(|_| (self.next_sequence() - 1) & i32::MAX)
+    }
+
     /// Sequences wrap to 0 after 2³¹−1.
     fn next_sequence(&self) -> i32 {
         self.recent
