@@ -153,9 +153,10 @@ def test_commands(run: Run) -> None:
         through_failovers(cluster)
     with streams_cluster(run, size=1, has_tls=True) as cluster:
         cluster.enable_authentication()
-        for mechanism in ("scram-sha-256", "plain"):
+        for mechanism in ("scram-sha-256", "scram-sha-512", "plain"):
             flags = (f"--sasl-mechanism={mechanism}", "--partition=0")
             piped(cluster, "produce", "t", mechanism, *flags)
             piped(cluster, "produce", "t", "x", f"--bootstrap-server={cluster.brokers()}", *flags,
                   user=("root", "wrong"), code=5)
-        expect(piped(cluster, "consume", "t", "--to-end") == b"scram-sha-256\nplain\n", "other messages")
+        expect(piped(cluster, "consume", "t", "--to-end") == b"scram-sha-256\nscram-sha-512\nplain\n",
+               "other messages")

@@ -31,6 +31,9 @@ pub enum MechanismFlag {
     #[default]
     #[value(name = "scram-sha-256")]
     ScramSha256,
+    /// The same with SHA-512.
+    #[value(name = "scram-sha-512")]
+    ScramSha512,
     /// Sends the password; use it with TLS.
     Plain,
 }
@@ -39,6 +42,7 @@ impl From<MechanismFlag> for Mechanism {
     fn from(flag: MechanismFlag) -> Self {
         match flag {
             MechanismFlag::ScramSha256 => Self::ScramSha256,
+            MechanismFlag::ScramSha512 => Self::ScramSha512,
             MechanismFlag::Plain => Self::Plain,
         }
     }

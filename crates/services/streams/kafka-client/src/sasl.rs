@@ -1,4 +1,4 @@
-//! Logging in with SASL: PLAIN (RFC 4616) and SCRAM-SHA-256 (RFC 5802 and 7677).
+//! Logging in with SASL: PLAIN (RFC 4616), SCRAM-SHA-256 and SCRAM-SHA-512 (RFC 5802 and 7677).
 
 use std::fmt;
 use std::num::NonZeroU32;
@@ -23,6 +23,8 @@ pub enum Mechanism {
     /// Never sends the password, and verifies that the broker knows it.
     #[default]
     ScramSha256,
+    /// Like SCRAM-SHA-256, with another hash function.
+    ScramSha512,
     /// Sends the password.
     Plain,
 }
@@ -47,6 +49,7 @@ impl fmt::Debug for Login {
 pub(crate) async fn log_in(connection: &Connection, login: &Login) -> Result<(), Error> {
     let name = match login.mechanism {
         Mechanism::ScramSha256 => "SCRAM-SHA-256",
+        Mechanism::ScramSha512 => "SCRAM-SHA-512",
         Mechanism::Plain => "PLAIN",
     };
     let handshake: SaslHandshakeResponse =
@@ -98,14 +101,21 @@ impl Scram<'_> {
         let nonce = field("r=").filter(|nonce| nonce.starts_with(&self.nonce))?;
         let salt = STANDARD.decode(field("s=")?).ok()?;
         let iterations = field("i=")?.parse().ok().filter(|count| ITERATIONS.contains(count))?;
-        let (mut salted, password) = ([0; 32], self.login.password.as_bytes());
         let iterations = NonZeroU32::new(iterations)?;
-        pbkdf2::derive(pbkdf2::PBKDF2_HMAC_SHA256, iterations, &salt, password, &mut salted);
+
+        let (derivation, mac) = match self.login.mechanism {
+            Mechanism::ScramSha256 => (pbkdf2::PBKDF2_HMAC_SHA256, hmac::HMAC_SHA256),
+            Mechanism::ScramSha512 => (pbkdf2::PBKDF2_HMAC_SHA512, hmac::HMAC_SHA512),
+            Mechanism::Plain => return None,
+        };
+        let sign = |key: &[u8], text: &str| hmac::sign(&hmac::Key::new(mac, key), text.as_bytes());
+        let mut salted = vec![0; mac.digest_algorithm().output_len()];
+        pbkdf2::derive(derivation, iterations, &salt, self.login.password.as_bytes(), &mut salted);
 
         let unproven = format!("c=biws,r={nonce}");
         let transcript = format!("{},{challenge},{unproven}", self.first());
         let client_key = sign(&salted, "Client Key");
-        let stored_key = digest::digest(&digest::SHA256, client_key.as_ref());
+        let stored_key = digest::digest(mac.digest_algorithm(), client_key.as_ref());
         let signature = sign(stored_key.as_ref(), &transcript);
         let proof: Vec<u8> =
             client_key.as_ref().iter().zip(signature.as_ref()).map(|(a, b)| a ^ b).collect();
@@ -113,10 +123,6 @@ impl Scram<'_> {
         let response = format!("{unproven},p={}", STANDARD.encode(proof));
         Some((response, format!("v={}", STANDARD.encode(verifier))))
     }
-}
-
-fn sign(key: &[u8], text: &str) -> hmac::Tag {
-    hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), text.as_bytes())
 }
 
 #[cfg(test)]
