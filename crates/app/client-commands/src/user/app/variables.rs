@@ -83,10 +83,11 @@ impl App<'_> {
     fn dynamodb(&self) -> Option<Section> {
         let url = self.urls("dynamodb")?[0];
         let key = if self.urls("s3").is_some() { Vec::new() } else { self.access_key(url) };
-        Some((
-            format!("DynamoDB: the tables {}.*", self.name),
-            [vec![("AWS_ENDPOINT_URL_DYNAMODB", url.to_owned())], key].concat(),
-        ))
+        let endpoints = vec![
+            ("AWS_ENDPOINT_URL_DYNAMODB", url.to_owned()),
+            ("AWS_ENDPOINT_URL_DYNAMODB_STREAMS", url.to_owned()),
+        ];
+        Some((format!("DynamoDB: the tables {}.*", self.name), [endpoints, key].concat()))
     }
 
     fn access_key(&self, url: &str) -> Vec<(&'static str, String)> {
