@@ -30,6 +30,7 @@
 mod accept;
 pub mod accounting;
 mod administration;
+mod channel;
 mod client;
 mod client_port;
 mod descriptors;
@@ -52,6 +53,7 @@ pub mod usage;
 
 pub use accept::Accepted;
 pub use administration::Administration;
+pub use channel::channel_of;
 pub use client::{Client, Requests};
 pub use client_port::{ClientPort, RelayedClient};
 pub use descriptors::{DescriptorLimit, connection_shortage};
@@ -65,7 +67,7 @@ pub use metrics::running::RunningRequest;
 pub use metrics::traffic::{DURATION_BOUNDS, TRAFFIC_STEP, TrafficStep};
 pub use metrics::{GRPC_PROTOCOL, Metrics};
 pub use origins::Origins;
-pub use pages::{PAGES, Pages, RestrictedMetrics};
+pub use pages::{PAGES, Pages, Probe, RestrictedMetrics};
 pub use peer::Peer;
 pub use protocol::{Opened, PerConnection, Protocol, until_one_ends};
 pub use relay::relay;

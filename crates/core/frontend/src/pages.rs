@@ -16,6 +16,7 @@ use crate::reply::{self, not_found};
 use futures::future::BoxFuture;
 use health::{Health, Query};
 use std::sync::Arc;
+use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::http::{HeaderValue, Method, Request, Response, StatusCode};
 use tower::{ServiceExt, service_fn};
@@ -42,6 +43,30 @@ pub struct Pages {
 /// the operator decides who reaches that one.
 #[derive(Clone)]
 pub struct RestrictedMetrics(pub Arc<dyn Fn() -> BoxFuture<'static, Arc<String>> + Send + Sync>);
+
+/// The verdict of a page, for protocols whose clients ask for it at other paths.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Probe {
+    /// That of `/livez`.
+    Live,
+    /// That of `/readyz`.
+    Ready,
+}
+
+impl Probe {
+    /// Runs the page's checks.
+    pub async fn passes(self, frontend: &Frontend) -> bool {
+        let path = match self {
+            Self::Live => "/livez",
+            Self::Ready => "/readyz",
+        };
+        let node = frontend.as_node();
+        let member =
+            Health { node: &node, status_of: |failure| Status::unavailable(failure.to_string()) };
+        let response = health::probe(member, &frontend.metrics, path, Query("")).await;
+        response.is_some_and(|response| response.status().is_success())
+    }
+}
 
 /// Marks the pages of a port that has nothing else.
 #[derive(Clone, Copy)]

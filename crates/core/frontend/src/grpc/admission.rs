@@ -13,6 +13,7 @@ use super::errors::withdrawn_from_job;
 use super::method_at;
 use super::throttling::{await_turn, throttle_of};
 use crate::administration::Administration;
+use crate::channel::channel_of;
 use crate::dialect::Dialect;
 use crate::frontend::Frontend;
 use body::{requests_until, responses_until};
@@ -73,6 +74,7 @@ where
         let audited =
             GrpcCall::new(head.uri.clone(), address_of(&head.extensions), message.clone());
         let access = self.frontend.admit(&head.headers, head.extensions.get()).for_request(audited);
+        let access = access.over(channel_of(&head.headers, &head.extensions));
         head.extensions.insert(access.clone());
         let administration = (!ONLY_SHOWING.contains(&head.uri.path()))
             .then(|| Administration::begin(&access, self.frontend.access_control.audit()));

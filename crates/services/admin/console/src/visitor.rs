@@ -11,8 +11,8 @@ use std::sync::Arc;
 use synod_access::{Access, AuditedRequest, Credentials};
 use synod_auth::Need;
 use synod_consensus::GroupId;
-use synod_frontend::Peer;
 use synod_frontend::http::Services;
+use synod_frontend::{Peer, channel_of};
 use tokio::time::timeout;
 use tonic::body::Body;
 use tonic::{Response, Status};
@@ -45,8 +45,9 @@ impl Visitor {
             certificate: peer.as_ref().and_then(|peer| peer.certified_name.as_ref()),
         };
         let frontend = &console.frontend;
+        let access = frontend.access_control.admit(frontend.context.clone(), credentials);
         Self {
-            access: frontend.access_control.admit(frontend.context.clone(), credentials),
+            access: access.over(channel_of(request.headers(), request.extensions())),
             query: Query::parse(request.uri().query().unwrap_or_default().as_bytes()),
             is_encrypted: peer.as_ref().is_some_and(|peer| peer.is_encrypted),
             is_quick: request.headers().contains_key("synod-quick"),
@@ -107,12 +108,13 @@ impl Visitor {
     }
 
     pub(crate) fn channel_with(&self, token: Option<HeaderValue>) -> Services {
-        let peer = self.peer.clone();
+        let (peer, channel) = (self.peer.clone(), self.access.channel());
         Services::new(self.console.calls().map_request(move |mut request: Request<Body>| {
             request.headers_mut().extend(token.clone().map(|it| (http::header::AUTHORIZATION, it)));
             if let Some(peer) = peer.clone() {
                 request.extensions_mut().insert(peer);
             }
+            request.extensions_mut().insert(channel);
             request
         }))
     }
