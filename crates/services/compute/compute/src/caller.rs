@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use prost::Message;
 use synod_access::{Access, AccessControl, AuditedRequest, Context};
-use synod_auth::Caller;
+use synod_auth::{Caller, Channel};
 use synod_consensus::GroupId;
 use tonic::metadata::{MetadataMap, MetadataValue};
 
@@ -23,9 +23,18 @@ impl wire::Caller {
             Caller::Nobody => (Kind::Nobody, None, ""),
             Caller::Unknown => (Kind::Unknown, None, ""),
             Caller::User(_, login) => (Kind::User, *login, ""),
-            Caller::Key { id, .. } => (Kind::User, None, &**id),
+            Caller::Key { id, since, .. } => (Kind::User, Some(*since), &**id),
         };
-        Self { kind: kind.into(), user, login, access_key: access_key.to_owned(), address }
+        let Channel { address: source, has_tls } = access.channel();
+        Self {
+            kind: kind.into(),
+            user,
+            login,
+            access_key: access_key.to_owned(),
+            address,
+            source_address: source.map(|source| source.to_string()).unwrap_or_default(),
+            has_tls,
+        }
     }
 
     /// The caller's access on this node. `request` names the request in the audit log.
@@ -36,10 +45,16 @@ impl wire::Caller {
             Kind::Nobody => Caller::Nobody,
             Kind::Unknown => Caller::Unknown,
             Kind::User if self.access_key.is_empty() => Caller::User(user, self.login),
-            Kind::User => Caller::Key { user, id: self.access_key.as_str().into() },
+            Kind::User => Caller::Key {
+                user,
+                id: self.access_key.as_str().into(),
+                since: self.login.unwrap_or_default(),
+            },
         };
         let audited = AuditedRequest::new(self.address.parse().ok(), request, String::new());
-        access_control.on_behalf_of(Context::new(GroupId::DEFAULT), caller).for_request(audited)
+        let channel = Channel { address: self.source_address.parse().ok(), has_tls: self.has_tls };
+        let access = access_control.on_behalf_of(Context::new(GroupId::DEFAULT), caller);
+        access.over(channel).for_request(audited)
     }
 
     /// Adds the caller to a request for another node.

@@ -14,7 +14,7 @@ use pgwire::messages::{
 use synod_access::{
     Access, AuditEvent, AuditResult, AuditedRequest, Credentials, Failure, Refused, draw,
 };
-use synod_auth::NAME_BYTES_MAX;
+use synod_auth::{Channel, NAME_BYTES_MAX, ScramHash};
 use synod_frontend::Frontend;
 use synod_kafka_rules::sasl::{self, BadMessage, ClientFirst, Mechanism, Proof};
 use synod_tls::{ServerTls, is_tls};
@@ -116,6 +116,7 @@ pub(crate) async fn log_in(
         })?;
     }
     socket.send(&Response::Authentication(Authentication::Ok))?;
+    let access = access.over(Channel { address, has_tls: Some(socket.stream.is_encrypted()) });
     Ok((
         access.for_request(AuditedRequest::new(address, "postgres/Query", String::new())),
         parameters,
@@ -130,7 +131,7 @@ async fn scram(socket: &mut Socket, frontend: &Frontend, user: &str) -> Result<A
         .strip_prefix(mechanism.as_bytes())
         .and_then(|it| it.get(5..))
         .ok_or(BadMessage::Malformed)?;
-    let keys = control.scram_of(user).await?;
+    let keys = control.scram_of(user, ScramHash::Sha256).await?;
     let challenge = ClientFirst::read_for(Some(user), first)?.challenge(
         &draw::<24>()?,
         keys.salt(),
@@ -142,7 +143,13 @@ async fn scram(socket: &mut Socket, frontend: &Frontend, user: &str) -> Result<A
     let (Proof { signed, proof }, address) =
         (challenge.read_proof(&last)?, socket.stream.socket().peer_addr().ok().map(|it| it.ip()));
     let (access, signature) = control
-        .log_in_by_proof(frontend.context.clone(), user, (signed.as_bytes(), &proof), address)
+        .log_in_by_proof(
+            frontend.context.clone(),
+            user,
+            ScramHash::Sha256,
+            (signed.as_bytes(), proof.as_slice()),
+            address,
+        )
         .await?;
     socket.send(&Response::Authentication(Authentication::SASLFinal(
         sasl::server_final(&signature).into(),

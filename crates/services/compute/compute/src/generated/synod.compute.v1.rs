@@ -6,7 +6,8 @@ pub struct Caller {
     pub kind: i32,
     #[prost(string, tag = "2")]
     pub user: ::prost::alloc::string::String,
-    /// The version of the accounts at the login. A new password ends the login.
+    /// The version of the accounts at the login. A new password ends the login. For an access key with a chosen id, the version that
+    /// created it.
     #[prost(uint64, optional, tag = "3")]
     pub login: ::core::option::Option<u64>,
     /// The id of the access key that has signed the request, if any.
@@ -15,6 +16,12 @@ pub struct Caller {
     /// The client's IP address, for the audit log.
     #[prost(string, tag = "5")]
     pub address: ::prost::alloc::string::String,
+    /// The same for the conditions of policies; empty if it is not known, as behind a proxy.
+    #[prost(string, tag = "6")]
+    pub source_address: ::prost::alloc::string::String,
+    /// Whether the request had TLS all the way, if that is known.
+    #[prost(bool, optional, tag = "7")]
+    pub has_tls: ::core::option::Option<bool>,
 }
 /// Nested message and enum types in `Caller`.
 pub mod caller {
