@@ -45,6 +45,8 @@ pub enum Refusal {
     InvalidPart(u16),
     /// This part is not the last one, and smaller than [`PART_BYTES_MIN`].
     PartTooSmall(u16),
+    /// The completion of an upload with a composite checksum lists this part without its checksum.
+    PartLacksChecksum(u16),
     /// The object does not have the declared checksum.
     ChecksumMismatch,
     /// The object does not have the declared size.
@@ -75,6 +77,8 @@ pub enum Refusal {
     StreamTooLong,
     /// The request needs a record of cluster version 4.
     NeedsVersion4,
+    /// A policy has conditions or variables that need cluster version 5.
+    PolicyNeedsVersion5,
     /// A `Deny` in the bucket's policy applies.
     DeniedByPolicy,
     /// The user lacks the right `manage`.
@@ -187,6 +191,7 @@ impl fmt::Display for Refusal {
             Self::InvalidPartOrder => f.write_str("parts must be listed in ascending order, each once"),
             Self::InvalidPart(part) => write!(f, "part {part} was not uploaded, or has another ETag or checksum"),
             Self::PartTooSmall(part) => write!(f, "part {part} is too small: every part but the last has at least 5 MiB"),
+            Self::PartLacksChecksum(part) => write!(f, "the upload has a composite checksum, but part {part} is listed without its own: add the checksum that UploadPart has returned"),
             Self::ChecksumMismatch => f.write_str("the object does not have the declared checksum"),
             Self::SizeMismatch => f.write_str("the object does not have the declared size"),
             Self::WriterEnded => f.write_str("this node lost contact with the cluster during the upload: upload again"),
@@ -202,6 +207,7 @@ impl fmt::Display for Refusal {
             Self::OpenUploads => f.write_str("the bucket has open uploads: `synod files uploads` lists and aborts them"),
             Self::StreamTooLong => write!(f, "a file has at most {PARTS_MAX} pieces, one for each GiB and for each append: split it, or copy it"),
             Self::NeedsVersion4 => f.write_str("this needs cluster version 4: run `synod cluster upgrade` once all members run this release"),
+            Self::PolicyNeedsVersion5 => f.write_str("the conditions or variables of this policy need cluster version 5: run `synod cluster upgrade` once all members run this release"),
             Self::DeniedByPolicy => f.write_str("permission denied by the bucket's policy"),
             Self::NeedsManage => f.write_str("permission denied: this needs `synod role grant-permission ROLE manage --files BUCKET`, or a policy that allows it"),
             Self::DeletionNeedsManage => f.write_str("permission denied: the bucket has settings, such as versioning, a policy or encryption, so its deletion needs `synod role grant-permission ROLE manage --files BUCKET`, or a policy that allows it"),

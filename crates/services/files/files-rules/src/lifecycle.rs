@@ -43,7 +43,38 @@ pub struct Rule {
     pub upload_days: Option<u32>,
 }
 
+/// When a rule expires an object or an upload.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Expiry {
+    /// A midnight in UTC, in milliseconds since 1970. The next sweep after it acts.
+    pub time_ms: u64,
+    /// The name of the rule.
+    pub rule_id: String,
+}
+
 impl Lifecycle {
+    /// The first expiry of a current version; `None` for old versions and delete markers.
+    #[must_use]
+    pub fn expiry_of_object(&self, key: &str, object: &Object) -> Option<Expiry> {
+        if object.version.is_marker || object.version.replaced_ms.is_some() {
+            return None;
+        }
+        self.first_expiry(key, |rule| rule.current_due_ms(object).filter(|_| rule.selects(object)))
+    }
+
+    /// When an upload is aborted.
+    #[must_use]
+    pub fn expiry_of_upload(&self, key: &str, upload: &Upload) -> Option<Expiry> {
+        self.first_expiry(key, |rule| due_ms(upload.created_ms, rule.upload_days))
+    }
+
+    fn first_expiry(&self, key: &str, time_of: impl Fn(&Rule) -> Option<u64>) -> Option<Expiry> {
+        let rules = self.0.iter().filter(|rule| rule.is_enabled && key.starts_with(rule.prefix()));
+        let times = rules.filter_map(|rule| Some((time_of(rule)?, rule)));
+        let (time_ms, rule) = times.min_by_key(|(time_ms, _)| *time_ms)?;
+        Some(Expiry { time_ms, rule_id: rule.id.clone() })
+    }
+
     pub(crate) fn encode(&self) -> Bytes {
         serde_json::to_vec(self).expect("rules have only texts and numbers").into()
     }
@@ -61,11 +92,19 @@ impl Rule {
         self.prefix.as_deref().unwrap_or_default()
     }
 
+    fn selects(&self, object: &Object) -> bool {
+        self.tags.iter().all(|tag| object.properties.tags.contains(tag))
+            && self.size_above.is_none_or(|it| object.size > it)
+            && self.size_below.is_none_or(|it| object.size < it)
+    }
+
+    /// When it expires a current version that it selects.
+    fn current_due_ms(&self, object: &Object) -> Option<u64> {
+        due_ms(object.arrival_ms(), self.days).into_iter().chain(self.date_ms).min()
+    }
+
     /// `newer` is the number of old versions of the name that are newer than this one.
     fn expires(&self, object: &Object, newer: u32, time_ms: u64) -> bool {
-        let is_selected = self.tags.iter().all(|tag| object.properties.tags.contains(tag))
-            && self.size_above.is_none_or(|it| object.size > it)
-            && self.size_below.is_none_or(|it| object.size < it);
         let is_due = match object.version.replaced_ms {
             Some(since_ms) => {
                 newer >= self.old_versions_kept.unwrap_or(0)
@@ -76,17 +115,21 @@ impl Rule {
                     )
             }
             None => {
-                is_older(object.arrival_ms(), self.days, time_ms)
-                    || self.date_ms.is_some_and(|it| it <= time_ms)
+                self.current_due_ms(object).is_some_and(|due_ms| due_ms <= time_ms)
                     || (object.version.is_marker && self.deletes_markers == Some(true))
             }
         };
-        is_selected && is_due
+        self.selects(object) && is_due
     }
 }
 
 fn is_older(since_ms: u64, days: Option<u32>, time_ms: u64) -> bool {
-    days.is_some_and(|days| since_ms.div_ceil(DAY_MS) + u64::from(days) <= time_ms / DAY_MS)
+    due_ms(since_ms, days).is_some_and(|due_ms| due_ms <= time_ms)
+}
+
+/// When something reaches an age.
+fn due_ms(since_ms: u64, days: Option<u32>) -> Option<u64> {
+    Some((since_ms.div_ceil(DAY_MS) + u64::from(days?)).saturating_mul(DAY_MS))
 }
 
 /// A walk through the versions and then the uploads of one bucket. Its steps may use different states.

@@ -27,6 +27,8 @@ pub struct Completion {
     pub checksum: Option<Checksum>,
     /// The size that the object must have.
     pub size: Option<u64>,
+    /// Whether each part must be listed with its checksum if that of the object is composite, as in AWS.
+    pub needs_part_checksums: bool,
 }
 
 /// A part, as a completion lists it.
@@ -116,6 +118,7 @@ impl State {
         }
         let upload = self.upload(name, blob)?;
         let parts = self.listed_parts(blob, completion)?;
+        completion.check_part_checksums(&upload)?;
         let object = assemble(blob, upload, &parts, now)?;
         check_declared(&object, &parts, completion)?;
         let key = keys::upload(name, blob);
@@ -171,6 +174,18 @@ impl State {
         match before_last.iter().find(|(_, piece)| piece.digests.size < PART_BYTES_MIN) {
             Some((number, _)) => Err(Refusal::PartTooSmall(*number).into()),
             None => Ok(parts),
+        }
+    }
+}
+
+impl Completion {
+    fn check_part_checksums(&self, upload: &Upload) -> Result<(), Refusal> {
+        let Some((algorithm, ChecksumType::Composite)) = upload.checksum else { return Ok(()) };
+        let lacks_it =
+            |part: &&CompletedPart| part.checksums.iter().all(|it| it.algorithm != algorithm);
+        match self.parts.iter().find(lacks_it) {
+            Some(part) if self.needs_part_checksums => Err(Refusal::PartLacksChecksum(part.number)),
+            _ => Ok(()),
         }
     }
 }

@@ -1,8 +1,14 @@
 //! Bucket policies, in a subset of AWS's policy language. What lies outside of it is refused by name.
 
+mod condition;
+mod network;
+
+pub(crate) use condition::Requester;
+
 use crate::limits::POLICY_BYTES_MAX;
 use crate::{Action, Right};
 use bytes::Bytes;
+use condition::{Condition, ConditionText, Truth, USER_VARIABLE, with_known_variables};
 use serde::Deserialize;
 use serde::de::value::{MapAccessDeserializer, SeqAccessDeserializer, StrDeserializer};
 use serde::de::{self, Deserializer, MapAccess, SeqAccess, Visitor};
@@ -26,10 +32,10 @@ struct Statement {
     /// Patterns of actions, in lower case and without `s3:`.
     actions: Vec<String>,
     is_on_bucket: bool,
-    /// Patterns of keys.
+    /// Patterns of keys, which may have the user's name as a variable.
     keys: Vec<String>,
-    /// For each operator, whether it has wildcards, and the values of which a listing's prefix must match one.
-    prefixes: Vec<(bool, Vec<String>)>,
+    /// All of them must hold.
+    conditions: Vec<Condition>,
 }
 
 #[derive(Deserialize)]
@@ -65,20 +71,6 @@ enum Effect {
 enum PrincipalText {
     Everybody(String),
     ByKind(BTreeMap<String, OneOrMore<String>>),
-}
-
-#[derive(Deserialize, Default)]
-#[serde(deny_unknown_fields, rename_all = "PascalCase", expecting = "a condition")]
-struct ConditionText {
-    string_equals: Option<PrefixText>,
-    string_like: Option<PrefixText>,
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields, expecting = r#"{"s3:prefix": ...}"#)]
-struct PrefixText {
-    #[serde(rename = "s3:prefix")]
-    values: OneOrMore<String>,
 }
 
 /// A list, or its only item. An untagged enum would hide which element of an item is not supported.
@@ -143,31 +135,43 @@ impl Policy {
         names.map(String::as_str).filter(|name| *name != "*")
     }
 
-    /// Whether it allows something to everybody.
+    /// Whether releases without cluster version 5 cannot read it.
+    #[must_use]
+    pub fn needs_version_5(&self) -> bool {
+        self.statements.iter().any(Statement::needs_version_5)
+    }
+
+    /// Whether it allows something to everybody, even if only under a condition.
     pub(crate) fn is_public(&self) -> bool {
         self.statements.iter().any(|it| it.allows && it.names("*"))
     }
 
-    /// Whether it denies a user any part of a right.
-    pub(crate) fn denies(&self, user: Option<&str>, right: &Right) -> bool {
-        let is_meant = |it: &Statement| it.names("*") || user.is_some_and(|user| it.names(user));
+    /// The policy for the steps that a node takes for a client whose rights it has checked. They have no user or channel, so
+    /// every condition on those would deny them.
+    pub(crate) fn for_node(mut self) -> Self {
+        self.statements.retain(|statement| !statement.needs_version_5());
+        self
+    }
+
+    /// Whether it denies any part of a right.
+    pub(crate) fn denies(&self, requester: Requester<'_>, right: &Right) -> bool {
+        let is_meant =
+            |it: &Statement| it.names("*") || requester.user.is_some_and(|user| it.names(user));
         let mut statements = self.statements.iter().filter(|it| !it.allows && is_meant(it));
         // A role allows both forms of an action, so naming a version must not get past the denial of the plain one.
         let plain = right.version.map(|_| Right { version: None, ..right.clone() });
         right.action != Action::SEE
             && statements
-                .any(|it| plain.iter().chain([right]).any(|right| it.applies_to(right, overlaps)))
+                .any(|it| plain.iter().chain([right]).any(|right| it.applies_to(requester, right)))
     }
 
-    /// Whether it allows all of a right to a user by name, or with `None` to everybody.
-    pub(crate) fn allows(&self, user: Option<&str>, right: &Right) -> bool {
-        let mut statements =
-            self.statements.iter().filter(|it| it.allows && it.names(user.unwrap_or("*")));
+    /// Whether a statement for `principal`, which is a user's name or `*`, allows all of a right.
+    pub(crate) fn allows(&self, principal: &str, requester: Requester<'_>, right: &Right) -> bool {
+        let mut statements = self.statements.iter().filter(|it| it.allows && it.names(principal));
         if right.action == Action::SEE {
-            let is_within = |it: &Statement| it.keys.iter().any(|key| overlaps(key, &right.key));
-            return statements.any(|it| right.key.is_empty() || is_within(it));
+            return statements.any(|it| it.shows(requester, &right.key));
         }
-        statements.any(|it| it.applies_to(right, covers))
+        statements.any(|it| it.applies_to(requester, right))
     }
 }
 
@@ -179,9 +183,9 @@ impl Statement {
             actions: text.action.0.iter().map(|it| action(it)).collect::<Result<_, _>>()?,
             is_on_bucket: false,
             keys: Vec::new(),
-            prefixes: Vec::new(),
+            conditions: text.condition.parse()?,
         };
-        for resource in without_variables(text.resource)? {
+        for resource in with_known_variables(text.resource)? {
             match resource.strip_prefix(RESOURCE_START).and_then(|it| it.strip_prefix(bucket)) {
                 Some("") => statement.is_on_bucket = true,
                 Some(rest) if rest.starts_with('/') => statement.keys.push(rest[1..].to_owned()),
@@ -192,14 +196,9 @@ impl Statement {
                 }
             }
         }
-        let ConditionText { string_equals, string_like } = text.condition;
-        for (has_wildcards, operator) in [(false, string_equals), (true, string_like)] {
-            if let Some(PrefixText { values }) = operator {
-                statement.prefixes.push((has_wildcards, without_variables(values)?));
-            }
-        }
+        let has_prefix = statement.conditions.iter().any(|it| matches!(it, Condition::Prefix(_)));
         let has_resource = |it: &Action| match it.is_on_objects {
-            true => !statement.keys.is_empty() && statement.prefixes.is_empty(),
+            true => !statement.keys.is_empty() && !has_prefix,
             false => statement.is_on_bucket,
         };
         let is_named =
@@ -222,8 +221,27 @@ impl Statement {
         self.actions.iter().any(|pattern| matches(pattern, &name))
     }
 
-    /// `matches_prefix` decides on a right to many keys.
-    fn applies_to(&self, right: &Right, matches_prefix: fn(&str, &str) -> bool) -> bool {
+    fn needs_version_5(&self) -> bool {
+        self.keys.iter().any(|key| key.contains(USER_VARIABLE))
+            || !self.conditions.iter().all(Condition::is_plain_prefix)
+    }
+
+    /// Whether this `Allow` lets the requester learn that a directory exists, or with an empty prefix the bucket.
+    fn shows(&self, requester: Requester<'_>, prefix: &str) -> bool {
+        let holds = |condition: &Condition| {
+            matches!(condition, Condition::Prefix(_))
+                || condition.evaluate(requester, None) == Truth::True
+        };
+        let mut patterns = self.keys.iter().filter_map(|key| requester.expand(key));
+        let has_resource = match prefix {
+            "" => self.is_on_bucket || patterns.next().is_some(),
+            _ => patterns.any(|pattern| overlaps(&pattern, prefix)),
+        };
+        has_resource && self.conditions.iter().all(holds)
+    }
+
+    /// An `Allow` must certainly apply to all of a right. For a `Deny`, it is enough that it may apply to a part.
+    fn applies_to(&self, requester: Requester<'_>, right: &Right) -> bool {
         let Right { action, key, .. } = right;
         if !self.has_action(if right.version.is_some() {
             action.versioned_name
@@ -232,24 +250,24 @@ impl Statement {
         }) {
             return false;
         }
-        if action.is_on_objects {
-            let matches = if right.is_prefix { matches_prefix } else { matches };
-            return self.prefixes.is_empty()
-                && self.keys.iter().any(|pattern| matches(pattern, key));
-        }
-        // Only listings have a prefix, and a condition on a value that is absent does not hold.
-        let holds = |(has_wildcards, values): &(bool, Vec<String>)| {
-            action.name.starts_with("List")
-                && values.iter().any(|it| if *has_wildcards { matches(it, key) } else { it == key })
-        };
-        self.is_on_bucket && self.prefixes.iter().all(holds)
+        let has_resource =
+            if action.is_on_objects { self.has_key(requester, right) } else { self.is_on_bucket };
+        let is_listing = !action.is_on_objects && action.name.starts_with("List");
+        let prefix = is_listing.then_some(key.as_str());
+        let least = if self.allows { Truth::True } else { Truth::Unknown };
+        has_resource && self.conditions.iter().all(|it| it.evaluate(requester, prefix) >= least)
     }
-}
 
-fn without_variables(OneOrMore(texts): OneOrMore<String>) -> Result<Vec<String>, String> {
-    match texts.iter().find(|it| it.contains("${")) {
-        Some(text) => Err(format!("Synod does not support variables, as in {text:?}")),
-        None => Ok(texts),
+    fn has_key(&self, requester: Requester<'_>, right: &Right) -> bool {
+        let fits = match (right.is_prefix, self.allows) {
+            (false, _) => matches,
+            (true, true) => covers,
+            (true, false) => overlaps,
+        };
+        self.keys.iter().any(|pattern| match requester.expand(pattern) {
+            Some(pattern) => fits(&pattern, &right.key),
+            None => !self.allows && fits(&pattern.replace(USER_VARIABLE, "*"), &right.key),
+        })
     }
 }
 
@@ -261,13 +279,16 @@ fn users(principal: PrincipalText) -> Result<Vec<String>, String> {
     };
     match (kinds.remove("AWS"), kinds.keys().next()) {
         (_, Some(kind)) => Err(format!("Synod does not support principals of the kind {kind:?}")),
-        (Some(names), None) => without_variables(names)?.iter().map(|it| user(it)).collect(),
+        (Some(names), None) => names.0.iter().map(|it| user(it)).collect(),
         (None, None) => Err(r#"Principal must be "*" or {"AWS": ...}"#.into()),
     }
 }
 
 /// The user of a principal: `*`, a name, or an ARN with any account.
 fn user(principal: &str) -> Result<String, String> {
+    if principal.contains("${") {
+        return Err(format!("a principal cannot have variables, unlike {principal:?}"));
+    }
     let name = match principal.strip_prefix("arn:aws:iam::") {
         Some(rest) => rest.split_once(":user/").map(|(_, name)| name),
         None => Some(principal).filter(|it| !it.starts_with("arn:")),

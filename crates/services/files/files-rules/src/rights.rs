@@ -3,14 +3,17 @@
 //! 1. A `Deny` in the bucket's policy refuses, except that `root` may always read and change the policy.
 //! 2. Otherwise a role of the user, an `Allow` in the policy, or a public ACL is enough.
 //!
+//! A condition that cannot be evaluated counts against the caller.
+//!
 //! [Staged names](crate::staging) have rules of their own.
 
+use crate::policy::Requester;
 use crate::staging::is_staged;
 use crate::state::StoredBucket;
 use crate::{Document, Error, Name, Policy, State, VersionId, keys};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use synod_auth::{FileNeed, Need};
+use synod_auth::{Channel, FileNeed, Need};
 
 /// Something that a request does.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -179,8 +182,34 @@ pub struct Principal<'a> {
     pub meets: &'a dyn Fn(&Need) -> bool,
 }
 
+/// Where a request comes from, for the conditions of policies.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Source {
+    /// A client.
+    Client(Channel),
+    /// A node, for itself or for a client whose rights it has checked.
+    Node,
+}
+
+impl Source {
+    fn channel(self) -> Channel {
+        match self {
+            Self::Client(channel) => channel,
+            Self::Node => Channel::default(),
+        }
+    }
+
+    fn binding_part(self, policy: Policy) -> Policy {
+        match self {
+            Self::Client(_) => policy,
+            Self::Node => policy.for_node(),
+        }
+    }
+}
+
 impl State {
-    /// What the caller's roles must meet for a request; `None` if a policy denies it. Needs nothing if all of it is public.
+    /// Like [`State::needs_from`], for work that outlives its client's connection. Every condition on the address or on TLS counts
+    /// against the caller.
     ///
     /// # Errors
     /// The state cannot be read.
@@ -189,6 +218,20 @@ impl State {
         rights: impl IntoIterator<Item = &'a Right>,
         caller: Principal<'_>,
     ) -> Result<Option<Vec<Need>>, Error> {
+        self.needs_from(Source::Client(Channel::default()), rights, caller)
+    }
+
+    /// What the caller's roles must meet for a request; `None` if a policy denies it. Needs nothing if all of it is public.
+    ///
+    /// # Errors
+    /// The state cannot be read.
+    pub fn needs_from<'a>(
+        &self,
+        source: Source,
+        rights: impl IntoIterator<Item = &'a Right>,
+        caller: Principal<'_>,
+    ) -> Result<Option<Vec<Need>>, Error> {
+        let requester = Requester { user: caller.user, channel: source.channel() };
         let (mut buckets, mut needs) = (BTreeMap::new(), Vec::new());
         for right in rights {
             let need = if right.is_of_staging(caller) { Some(Need::Root) } else { right.need() };
@@ -198,28 +241,36 @@ impl State {
             }
             let found = match buckets.entry(&right.bucket) {
                 Entry::Occupied(known) => known.into_mut(),
-                Entry::Vacant(new) => new.insert(self.bucket_with_policy(&right.bucket)?),
+                Entry::Vacant(new) => {
+                    let found = self.bucket_with_policy(&right.bucket)?;
+                    new.insert(found.map(|(stored, policy)| (stored, source.binding_part(policy))))
+                }
             };
             let Some((StoredBucket { bucket, .. }, policy)) = found else {
                 needs.extend(need);
                 continue;
             };
             let is_exempt = || right.action.is_about_policy() && (caller.meets)(&Need::Root);
-            if policy.denies(caller.user, right) && !is_exempt() {
+            if policy.denies(requester, right) && !is_exempt() {
                 return Ok(None);
             }
             let Some(need) = need else { continue };
             let blocked = bucket.settings.blocked();
+            let allows_everybody =
+                |requester| !blocked.ignores_policy && policy.allows("*", requester, right);
             if (caller.meets)(&need) {
                 needs.push(need);
-            } else if caller.user.is_some() && policy.allows(caller.user, right) {
+            } else if caller.user.is_some_and(|user| policy.allows(user, requester, right)) {
                 // The user and the access key must still exist.
                 needs.push(Need::Login);
             } else {
-                let is_public = (!blocked.ignores_policy && policy.allows(None, right))
+                let is_public = allows_everybody(Requester { user: None, ..requester })
                     || (!blocked.ignores_acls
                         && self.acl_allows(bucket.settings.has_public_acl, right)?);
-                needs.extend((!is_public).then_some(need));
+                if !is_public {
+                    // A statement for everybody may depend on the user's name, which must be proven too.
+                    needs.push(if allows_everybody(requester) { Need::Login } else { need });
+                }
             }
         }
         Ok(Some(needs))

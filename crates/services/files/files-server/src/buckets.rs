@@ -152,6 +152,9 @@ impl Files {
         }
         match change {
             BucketChange::Policy(Some(policy)) => {
+                if policy.needs_version_5() && !self.shared.cluster.has_version(5) {
+                    return Err(Refusal::PolicyNeedsVersion5.into());
+                }
                 principals::check(&self.shared, bucket, policy).await?
             }
             BucketChange::Encryption(true) => drop(self.master_key().await?),

@@ -37,6 +37,7 @@ mod get;
 mod grants;
 mod hold;
 mod key_locks;
+mod lifecycles;
 pub mod limits;
 mod local_node;
 mod master_keys;
@@ -80,9 +81,9 @@ pub use synod_files_rules::{
     Action, Algorithm, Attributes, Blob, Bucket, BucketChange, Checksum, ChecksumHasher,
     ChecksumType, Children, CompletedPart, Completion, Conditions, Counts, DefaultRetention,
     Definition, DefinitionChange, DefinitionKind, DefinitionRefusal, Digests, Directory, Document,
-    Encryption, Envelope, Etag, Etags, FILES, FileChange, Hasher, Headers, IfExists, Item, Key,
-    Lifecycle, ListRequest, Listed, Mode, Name, NewFile, Object, ObjectChange, Page, Path, Piece,
-    Policy, Properties, PublicAccessBlock, PutOptions, RecordCheck, Refusal, RestoreScope,
+    Encryption, Envelope, Etag, Etags, Expiry, FILES, FileChange, Hasher, Headers, IfExists, Item,
+    Key, Lifecycle, ListRequest, Listed, Mode, Name, NewFile, Object, ObjectChange, Page, Path,
+    Piece, Policy, Properties, PublicAccessBlock, PutOptions, RecordCheck, Refusal, RestoreScope,
     Retention, Right, Rule, Run, Saved, Settings, State, Summary, Survey, Tags, Upload, Usage,
     Version, VersionId, Versioning, check_bucket_name, check_s3_bucket_name, md5,
 };

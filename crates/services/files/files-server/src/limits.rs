@@ -201,3 +201,9 @@ pub(crate) const RESTORE_CHECKPOINT_BYTES: u64 = 64 << 20;
 
 /// How often the principals of all policies are compared with the roles and access keys. It takes up to a second.
 pub(crate) const PRINCIPALS_INTERVAL: Duration = Duration::from_secs(30);
+
+/// The stored size of the lifecycle rules that a node keeps parsed: enough for a few rules in each of thousands of buckets.
+pub(crate) const CACHED_RULES_BYTES_MAX: usize = 4 << 20;
+
+/// What a bucket counts towards that beside its rules: about its name and its slot in the map.
+pub(crate) const CACHED_RULES_OVERHEAD_BYTES: usize = 256;

@@ -350,6 +350,14 @@ impl Written<ObjectTarget> {
     }
 }
 
+impl Put<PartTarget> {
+    /// The upload that the part is for.
+    #[must_use]
+    pub fn upload(&self) -> &Upload {
+        &self.target.0
+    }
+}
+
 impl Written<PartTarget> {
     /// The upload. [`Written::digests`] has the checksum that it was created with.
     #[must_use]

@@ -233,6 +233,9 @@ impl Restore {
         if saved.needs_version_4() {
             self.target.files.shared.cluster.require_version_4()?;
         }
+        if saved.has_policy_of_version_5() && !self.target.files.shared.cluster.has_version(5) {
+            return Err(Refusal::PolicyNeedsVersion5.into());
+        }
         let root = [Action::ROOT.anywhere()];
         let (name, object) = match saved {
             Saved::Object(name, object) => (name, object),

@@ -1,10 +1,10 @@
-//! Asks [`State::needs`] what a caller may do. Every call on files goes through here.
+//! Asks [`State::needs_from`] what a caller may do. Every call on files goes through here.
 
 use crate::cluster::{Cluster, confirm};
 use crate::{Error, Files};
 use synod_access::{Access, Failure, Refused};
-use synod_auth::{Denied, FileNeed, Need};
-use synod_files_rules::{Principal, Refusal, Right, State};
+use synod_auth::{Caller, Denied, FileNeed, Need};
+use synod_files_rules::{Principal, Refusal, Right, Source, State};
 
 /// What the roles of a request's caller must meet, when its entry is applied too.
 #[derive(Debug)]
@@ -19,8 +19,10 @@ fn needs<'a>(
     access: &Access,
     rights: impl IntoIterator<Item = &'a Right>,
 ) -> Result<Option<Vec<Need>>, Error> {
-    Ok(state
-        .needs(rights, Principal { user: access.user(), meets: &|need| access.allows(need) })?)
+    let is_node = *access.caller() == Caller::Node;
+    let source = if is_node { Source::Node } else { Source::Client(access.channel()) };
+    let caller = Principal { user: access.user(), meets: &|need| access.allows(need) };
+    Ok(state.needs_from(source, rights, caller)?)
 }
 
 pub(crate) fn allows(state: &State, access: &Access, right: &Right) -> bool {

@@ -143,6 +143,7 @@ impl FilesService {
             backlog: Arc::default(),
             writers: tokio::sync::Mutex::default(),
             key_locks: KeyLocks::default(),
+            lifecycles: std::sync::Mutex::default(),
             memory: Memory::new(&environment.memory),
             tally: usage::LastTally::default(),
             expired: 0.into(),

@@ -4,6 +4,7 @@ use crate::cluster::Cluster;
 use crate::disks::Disks;
 use crate::error::STOPPING;
 use crate::key_locks::KeyLocks;
+use crate::lifecycles::LifecycleCache;
 use crate::local_node::LocalNode;
 use crate::memory::Memory;
 use crate::repair::Backlog;
@@ -33,6 +34,7 @@ pub(crate) struct Shared {
     pub(crate) backlog: Arc<Backlog>,
     pub(crate) writers: tokio::sync::Mutex<Writers<LocalNode>>,
     pub(crate) key_locks: KeyLocks,
+    pub(crate) lifecycles: Mutex<LifecycleCache>,
     pub(crate) memory: Memory,
     pub(crate) tally: LastTally,
     /// The number of versions and uploads that lifecycle rules have expired through this node.

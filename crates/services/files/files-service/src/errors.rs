@@ -26,6 +26,7 @@ pub fn status_of(error: impl Into<Error>) -> Status {
             | Refusal::TooManyBuckets
             | Refusal::QuotaExceeded(_)
             | Refusal::NeedsVersion4
+            | Refusal::PolicyNeedsVersion5
             | Refusal::NotVersioned
             | Refusal::NoMasterKey
             | Refusal::OtherMasterKey(_),

@@ -66,7 +66,9 @@ fn code_of(refusal: Refusal) -> Code {
         Refusal::NoObjectLock | Refusal::NeedsCustomerKey | Refusal::UnwantedCustomerKey => {
             Code::InvalidRequest
         }
-        Refusal::NeedsVersion4 | Refusal::NoMasterKey => Code::NotImplemented,
+        Refusal::NeedsVersion4 | Refusal::PolicyNeedsVersion5 | Refusal::NoMasterKey => {
+            Code::NotImplemented
+        }
         // A download turns `NotModified` into status 304 before it gets here; a copy fails.
         Refusal::PreconditionFailed | Refusal::NotModified => Code::PreconditionFailed,
         Refusal::NoParts => Code::MalformedXML,
@@ -74,7 +76,9 @@ fn code_of(refusal: Refusal) -> Code {
         Refusal::InvalidPart(_) => Code::InvalidPart,
         Refusal::PartTooSmall(_) => Code::EntityTooSmall,
         Refusal::ChecksumMismatch => Code::BadDigest,
-        Refusal::SizeMismatch | Refusal::UploadNotEncrypted => Code::InvalidRequest,
+        Refusal::SizeMismatch | Refusal::PartLacksChecksum(_) | Refusal::UploadNotEncrypted => {
+            Code::InvalidRequest
+        }
         Refusal::PrincipalIsNoUser => Code::MalformedPolicy,
         // S3 has no directories, renames or streams.
         Refusal::AlreadyExists

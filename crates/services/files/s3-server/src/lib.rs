@@ -5,6 +5,7 @@
 //! | step | module |
 //! |---|---|
 //! | decode host name, path and query | `hosts`, `head` |
+//! | answer MinIO's health paths | `health` |
 //! | select the operation, and refuse what it does not support | `route` |
 //! | read the fields of a form, and check them against its policy | `form` |
 //! | verify the signature, and find the user | `signature`, `authentication` |
@@ -38,6 +39,7 @@ mod error;
 mod failures;
 mod form;
 mod head;
+mod health;
 mod hosts;
 mod lifecycle;
 mod limits;
@@ -52,6 +54,7 @@ mod response;
 mod route;
 mod service;
 mod signature;
+mod storage_class;
 mod time;
 mod xml;
 

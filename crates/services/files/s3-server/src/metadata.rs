@@ -3,6 +3,7 @@
 use crate::error::{Code, Error, Result};
 use crate::head::Head;
 use crate::limits::USER_METADATA_BYTES_MAX;
+use crate::storage_class;
 use http::HeaderValue;
 use synod_files_server::Headers;
 
@@ -39,6 +40,7 @@ pub(crate) fn stored(head: &Head) -> Result<Headers> {
             "The {USER_PREFIX} headers have {user_bytes} bytes, but at most {USER_METADATA_BYTES_MAX} are allowed."
         )));
     }
+    headers.extend(storage_class::chosen(head)?);
     Ok(headers)
 }
 

@@ -7,6 +7,7 @@ mod complete;
 mod copy;
 pub(crate) mod cors;
 mod delete;
+mod expiry;
 mod get;
 mod list;
 mod locks;
@@ -23,6 +24,7 @@ pub(crate) use delete::parse_deletions;
 pub(crate) use locks::parse_configuration;
 pub(crate) use settings::{parse_encryption, parse_versioning};
 
+use crate::encryption;
 use crate::error::{Code, Error, Result};
 use crate::head::Head;
 use crate::payload::Payload;
@@ -32,13 +34,12 @@ use crate::xml::Writer;
 use http::HeaderName;
 use synod_access::Access;
 use synod_files_server::{
-    Action, BucketChange, Files, Name, ObjectChange, OpenObject, Refusal, Settings, VersionId,
+    Action, BucketChange, Files, Name, Object, ObjectChange, OpenObject, Refusal, Settings,
+    VersionId,
 };
 
 /// The owner of everything: rights belong to roles, not to buckets or objects.
 const OWNER: &str = "synod";
-
-const STORAGE_CLASS: &str = "STANDARD";
 
 /// An authenticated request without its body.
 pub(crate) struct Call {
@@ -78,6 +79,20 @@ impl Call {
             .change_object(&self.access, &self.name()?, self.head.version()?, &change)
             .await?;
         Ok(self.changed().with_version(object.version))
+    }
+
+    /// Names the version that the request has written or read, how it is encrypted, and when it expires.
+    fn about(&self, response: Response, object: &Object) -> Response {
+        response
+            .with_version(object.version)
+            .with_headers(encryption::confirmation(&self.head, object.properties.envelope))
+            .with_headers(expiry::of_object(self, object))
+    }
+
+    /// Whether multipart uploads are refused for their checksums where AWS does so. Upgraded clusters have clients that rely on
+    /// the node to compute them.
+    fn has_strict_checksums(&self) -> bool {
+        self.access.environment().has_defaults_of(5)
     }
 
     fn changed(&self) -> Response {

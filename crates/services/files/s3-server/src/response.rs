@@ -1,9 +1,7 @@
 //! What an operation responds, before it becomes HTTP.
 
 use crate::checksum::{self, Shown};
-use crate::encryption;
 use crate::error::Result;
-use crate::head::Head;
 use crate::xml::Document;
 use bytes::Bytes;
 use futures::future::BoxFuture;
@@ -74,12 +72,6 @@ impl Response {
     /// Names a version, unless it is `null`.
     pub(crate) fn with_version(self, version: Version) -> Self {
         if version.has_id { self.with_header(VERSION_ID, version.id().to_string()) } else { self }
-    }
-
-    /// Names the version that a request has written or read, and how it is encrypted.
-    pub(crate) fn about(self, head: &Head, object: &Object) -> Self {
-        self.with_version(object.version)
-            .with_headers(encryption::confirmation(head, object.properties.envelope))
     }
 
     pub(crate) fn with_checksum(self, object: &Object) -> Self {

@@ -6,6 +6,7 @@ use crate::body::RequestBody;
 use crate::error::{Code, Result};
 use crate::form::{Fields, Form};
 use crate::head::Head;
+use crate::health;
 use crate::hosts::{Addressing, Hosts};
 use crate::limits::BODY_IDLE_TIMEOUT;
 use crate::operations::cors::{VARY, cors_headers, forbidden, preflight};
@@ -26,7 +27,7 @@ use synod_files_server::Files;
 use synod_frontend::accounting::{HttpThrottle, Object, WAIT_MAX};
 use synod_frontend::grpc::address_of;
 use synod_frontend::http::Services;
-use synod_frontend::{Frontend, ProtocolCounters, RequestId};
+use synod_frontend::{Frontend, ProtocolCounters, RequestId, channel_of};
 use tonic::body::Body;
 
 /// The name in metrics of requests that select no supported operation.
@@ -82,8 +83,13 @@ impl Service {
             Addressing::Host(bucket) => format!("/{bucket}{}", parts.uri.path()),
             Addressing::Path | Addressing::UnknownHost(_) => parts.uri.path().to_owned(),
         };
-        let routed =
-            Head::parse(&parts, addressing).and_then(|head| Ok((Operation::of(&head)?, head)));
+        let head = Head::parse(&parts, addressing);
+        if let Ok(head) = &head
+            && let Some(probe) = health::probe_of(head)
+        {
+            return Box::pin(health::respond(&self.frontend, head, probe)).await;
+        }
+        let routed = head.and_then(|head| Ok((Operation::of(&head)?, head)));
         let mut reply = self.reply(
             &parts,
             path,
@@ -163,6 +169,7 @@ impl Service {
         self.files.require_able()?;
         let Sender { access, has_signed, chain } =
             authenticate(&self.frontend, parts, &head, operation, form).await?;
+        let access = access.over(channel_of(&parts.headers, &parts.extensions));
         // Any page could otherwise write with its visitor's certificate, or to a node without authentication that the visitor can
         // reach. Browsers skip the preflight request for forms, and after DNS rebinding.
         let is_foreign_page = head.headers.contains_key(ORIGIN) && cors.is_empty();

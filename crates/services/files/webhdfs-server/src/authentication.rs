@@ -5,7 +5,6 @@ use crate::error::{Exception, Result};
 use crate::head::Head;
 use crate::token::Token;
 use synod_access::{Access, AuditedRequest, Credentials};
-use synod_auth::is_access_key_id;
 use synod_frontend::{Frontend, Peer};
 
 pub(crate) async fn authenticate(frontend: &Frontend, peer: &Peer, head: &Head) -> Result<Access> {
@@ -17,12 +16,7 @@ pub(crate) async fn authenticate(frontend: &Frontend, peer: &Peer, head: &Head) 
     let (control, context) = (&frontend.access_control, frontend.context.clone());
     let access = match head.text("delegation").map(Token::parse) {
         Some(token) => {
-            // Text that is no id may be a secret, so the audit log does not get it.
-            let id = token
-                .as_ref()
-                .map(|it| it.key_id.as_str())
-                .filter(|it| is_access_key_id(it))
-                .unwrap_or("(invalid)");
+            let id = token.as_ref().map_or("(invalid)", |token| token.key_id.as_str());
             let verify = |secret: &str| token.as_ref().is_some_and(|it| it.has_secret(secret));
             control.admit_key(context, id, verify, audited).await?
         }

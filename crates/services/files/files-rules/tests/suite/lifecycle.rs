@@ -26,6 +26,27 @@ fn left_after(group: &mut Group, days: u64) -> String {
 }
 
 #[test]
+fn the_announced_expiry_is_the_moment_from_which_a_sweep_acts() {
+    let after = |id: &str, days| Rule { id: id.into(), days: Some(days), ..rule("a/") };
+    let rules = Lifecycle(vec![
+        after("late", 9),
+        after("first", 3),
+        Rule { is_enabled: false, ..after("disabled", 1) },
+        Rule { size_above: Some(99), ..after("large", 1) },
+    ]);
+    let mut group = Group::new();
+    group.change(&BucketChange::Lifecycle(Some(rules.clone())));
+    group.put("a/1", &inline("text"));
+    let object = group.state().object(&name("a/1")).unwrap().unwrap();
+    assert_eq!(rules.expiry_of_object("b/1", &object), None);
+    let expiry = rules.expiry_of_object("a/1", &object).unwrap();
+    let now = group.now();
+    let expired_at = |time_ms| entries(&group, Now { confirmed_ms: Some(time_ms), ..now }).0.len();
+    assert_eq!(expiry.rule_id, "first");
+    assert_eq!([expiry.time_ms - 1, expiry.time_ms].map(expired_at), [0, 1]);
+}
+
+#[test]
 fn a_rule_expires_what_it_selects_from_the_next_midnight_on() {
     let (mut group, tags) = (Group::new(), vec![("kind".to_owned(), "draft".to_owned())]);
     group.change(&BucketChange::Lifecycle(Some(Lifecycle(vec![

@@ -2,8 +2,10 @@
 
 use crate::common::{BUCKET, Group, inline, name};
 use serde_json::{Value, json};
+use synod_auth::{Channel, Need};
 use synod_files_rules::{
     Action, BucketChange, Path, Policy, Principal, Properties, PublicAccessBlock, Refusal, Right,
+    Source,
 };
 
 fn statement(effect: &str, user: &str, action: &str, resource: &str) -> Value {
@@ -19,9 +21,7 @@ fn policy(statements: &[Value]) -> Result<BucketChange, String> {
 /// Who has a right: `-` without a login, `ann` without a role, `root` with all.
 fn allowed(group: &Group, right: &Right) -> String {
     let has_it = |user: &&str| {
-        let meets = |need: &synod_auth::Need| {
-            *user == "root" || (*user == "ann" && *need == synod_auth::Need::Login)
-        };
+        let meets = |need: &Need| *user == "root" || (*user == "ann" && *need == Need::Login);
         let caller = Principal { user: Some(*user).filter(|it| *it != "-"), meets: &meets };
         group.state().needs([right], caller).unwrap().is_some_and(|needs| needs.iter().all(meets))
     };
@@ -76,6 +76,118 @@ fn a_denial_beats_every_allowance_and_the_block_ends_public_ones() {
     );
 }
 
+fn under(condition: Value, mut statement: Value) -> Value {
+    statement["Condition"] = condition;
+    statement
+}
+
+fn group_with(statements: &[Value]) -> Group {
+    let mut group = Group::new();
+    group.change(&BucketChange::Block(None));
+    group.change(&policy(statements).unwrap());
+    group
+}
+
+/// An empty address is not known.
+fn client(address: &str, has_tls: Option<bool>) -> Source {
+    Source::Client(Channel { address: address.parse().ok(), has_tls })
+}
+
+/// What a caller without a role needs; `None` if it is denied.
+fn needs(group: &Group, source: Source, user: Option<&str>, right: &Right) -> Option<Vec<Need>> {
+    group.state().needs_from(source, [right], Principal { user, meets: &|_| false }).unwrap()
+}
+
+#[test]
+fn what_is_not_known_of_a_channel_allows_nothing_and_escapes_no_denial() {
+    let office = json!({"aws:SourceIp": ["10.1.0.0/16", "2001:db8::/32"]});
+    let conditions = [
+        (json!({"IpAddress": office}), [true, false]),
+        (json!({"NotIpAddress": office}), [false, true]),
+        (json!({"Bool": {"aws:SecureTransport": "true"}}), [true, false]),
+        (json!({"Bool": {"aws:SecureTransport": [false]}}), [false, true]),
+        (json!({"IpAddress": office, "Bool": {"aws:SecureTransport": false}}), [false, false]),
+    ];
+    let sources =
+        [client("10.1.2.3", Some(true)), client("10.2.0.1", Some(false)), client("", None)];
+    let get = Action::GET_OBJECT.on(&name("a"));
+    for (condition, [inside, outside]) in conditions {
+        let [allowing, denying] = ["Allow", "Deny"].map(|effect| {
+            group_with(&[under(condition.clone(), statement(effect, "*", "s3:*", "/*"))])
+        });
+        for right in [&get, &Action::SEE.in_bucket(BUCKET)] {
+            let is_public = |source| needs(&allowing, source, None, right) == Some(Vec::new());
+            assert_eq!(sources.map(is_public), [inside, outside, false], "{condition}");
+        }
+        let is_denied = |source| needs(&denying, source, None, &get).is_none();
+        assert_eq!(sources.map(is_denied), [inside, outside, true], "{condition}");
+        assert!(!is_denied(Source::Node));
+        assert_eq!(allowed(&denying, &get), "", "a caller without a channel");
+    }
+}
+
+#[test]
+fn the_variable_gives_each_user_who_logs_in_one_directory() {
+    let own = json!({"StringLike": {"s3:prefix": "home/${aws:username}/*"}});
+    let group = group_with(&[
+        statement("Allow", "*", "s3:*Object", "/home/${aws:username}/*"),
+        under(own, statement("Allow", "*", "s3:ListBucket", "")),
+    ]);
+    for (user, directory, is_allowed) in [
+        (Some("ann"), "home/ann/", true),
+        (Some("ann"), "home/anna/", false),
+        (Some("*"), "home/ann/", false),
+        (Some("a??"), "home/ann/", false),
+        (Some("ann/b"), "home/ann/b/", false),
+        (None, "home//", false),
+        (None, "home/${aws:username}/", false),
+    ] {
+        let file = name(&format!("{directory}file"));
+        let below = [Action::LIST_BUCKET, Action::DELETE_OBJECT, Action::SEE];
+        let below = below.map(|action| action.below(BUCKET, directory));
+        for right in below.iter().chain([&Action::GET_OBJECT.on(&file)]) {
+            let needs = needs(&group, client("", None), user, right).unwrap();
+            assert!(!needs.is_empty(), "{right:?} is public");
+            assert_eq!(needs == [Need::Login], is_allowed, "{user:?}: {right:?}");
+        }
+    }
+}
+
+#[test]
+fn a_denial_with_the_variable_applies_to_a_caller_without_a_name() {
+    let others = json!({"StringNotLike": {"s3:prefix": ["public/*", "${aws:username}/*"]}});
+    let group = group_with(&[
+        under(others, statement("Deny", "*", "s3:ListBucket", "")),
+        statement("Deny", "*", "s3:GetObject", "/reviews/${aws:username}"),
+    ]);
+    let is_denied = |user, right: Right| needs(&group, client("", None), user, &right).is_none();
+    let listings = |user| {
+        ["public/", "ann/", ""].map(|it| is_denied(user, Action::LIST_BUCKET.below(BUCKET, it)))
+    };
+    assert_eq!([Some("ann"), None].map(listings), [[false, false, true], [false, true, true]]);
+    let get = |user| is_denied(user, Action::GET_OBJECT.on(&name("reviews/ann")));
+    assert_eq!([Some("ann"), Some("bob"), None].map(get), [true, false, true]);
+}
+
+#[test]
+fn only_new_conditions_and_variables_need_cluster_version_5() {
+    let listing = |condition| under(condition, statement("Deny", "*", "s3:ListBucket", ""));
+    for (statement, is_new) in [
+        (listing(json!({"StringLike": {"s3:prefix": "a/*"}})), false),
+        (listing(json!({"StringLike": {"s3:prefix": "${aws:username}/*"}})), true),
+        (listing(json!({"StringNotEquals": {"s3:prefix": "a/"}})), true),
+        (listing(json!({"StringEquals": {"aws:username": "ann"}})), true),
+        (listing(json!({"Bool": {"aws:SecureTransport": false}})), true),
+        (listing(json!({"IpAddress": null})), true),
+        (statement("Deny", "*", "s3:GetObject", "/${aws:username}"), true),
+    ] {
+        let text = json!({"Statement": statement}).to_string();
+        let parsed = Policy::parse(text.into(), BUCKET);
+        let is_stored_by_version_4 = parsed.is_ok_and(|policy| !policy.needs_version_5());
+        assert_eq!(is_stored_by_version_4, !is_new, "{statement}");
+    }
+}
+
 #[test]
 fn only_a_denial_of_the_listing_prevents_the_rename_of_a_directory() {
     for has_versions in [false, true] {
@@ -112,13 +224,19 @@ fn removing_a_delete_marker_needs_the_right_to_delete_versions() {
 fn what_a_policy_cannot_have_is_named() {
     let changes = [
         ("NotAction", json!("s3:GetObject"), "NotAction"),
-        ("Condition", json!({"IpAddress": {"aws:SourceIp": "127.0.0.1"}}), "IpAddress"),
+        ("Condition", json!({"DateLessThan": {"aws:CurrentTime": "2030"}}), "DateLessThan"),
+        ("Condition", json!({"IpAddress": {"aws:SourceIp": "10.0.0.0/33"}}), "10.0.0.0/33"),
+        ("Condition", json!({"IpAddress": {"aws:VpcSourceIp": "::1"}}), "aws:VpcSourceIp"),
+        ("Condition", json!({"Bool": {"aws:SecureTransport": "yes"}}), "yes"),
+        ("Condition", json!({"Bool": {"aws:SecureTransport": []}}), "true or false"),
+        ("Condition", json!({"StringNotLike": {}}), "must name"),
+        ("Principal", json!({"AWS": "${aws:username}"}), "variables"),
         ("Condition", json!({"StringEquals": {"aws:Referer": "a"}}), "aws:Referer"),
         ("Action", json!("s3:GetObjectTorrent"), "s3:GetObjectTorrent"),
         ("Action", json!("s3:ListBucket"), "no action of a statement applies"),
         ("Principal", json!({"Service": "a"}), "Service"),
         ("Resource", json!("arn:aws:s3:::bucket2/*"), "bucket2"),
-        ("Resource", json!("arn:aws:s3:::bucket/${aws:username}/*"), "variables"),
+        ("Resource", json!("arn:aws:s3:::bucket/${aws:userid}/*"), "aws:userid"),
     ];
     for (element, value, named) in changes {
         let mut changed = statement("Allow", "*", "s3:GetObject", "/*");

@@ -1,10 +1,11 @@
 //! Describes an object and its parts, without its bytes.
 
-use super::{Call, STORAGE_CLASS};
+use super::Call;
 use crate::checksum::{self, Shown};
 use crate::encryption::{HEADER, customer_key};
 use crate::error::{Error, Result};
 use crate::response::Response;
+use crate::storage_class;
 use crate::time::http_time;
 use crate::xml::Document;
 use synod_files_server::limits::PAGE_RESULTS_MAX;
@@ -61,7 +62,7 @@ pub(super) async fn get(call: &Call) -> Result<Response> {
                 }
             });
         }
-        xml.optional("StorageClass", has_class.then_some(STORAGE_CLASS))
+        xml.optional("StorageClass", has_class.then(|| storage_class::of(&object.headers)))
             .optional("ObjectSize", has_size.then_some(object.size));
     });
     Ok(Response::from(document)

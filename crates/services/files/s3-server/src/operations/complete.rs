@@ -18,6 +18,7 @@ pub(super) async fn upload(call: &Call, mut payload: Payload<'_>) -> Result<Resp
         // In this one operation, it is not that of the body.
         checksum: payload.declared.checksum.take(),
         size: head.number_header("x-amz-mp-object-size")?,
+        needs_part_checksums: call.has_strict_checksums(),
         parts: payload.document(parse_completion).await?,
     };
     let object = call.files.complete_upload(&call.access, &name, id, &completion).await?;
@@ -30,7 +31,7 @@ pub(super) async fn upload(call: &Call, mut payload: Payload<'_>) -> Result<Resp
             .text(names.element, value)
             .text("ChecksumType", kind);
     });
-    Ok(Response::from(document).about(head, &object))
+    Ok(call.about(document.into(), &object))
 }
 
 /// Refuses a type of checksum that is not the upload's.

@@ -13,6 +13,7 @@ use crate::properties::put_options;
 use crate::range::copy_range;
 use crate::response::{Content, Response, quoted_etag};
 use crate::route::COPY_SOURCE;
+use crate::storage_class;
 use crate::time::xml_time;
 use crate::xml::Document;
 use futures::TryFutureExt;
@@ -31,7 +32,7 @@ pub(super) async fn object(call: &Call) -> Result<Response> {
         (replaces(head, DIRECTIVE)?, original.checksum.as_ref().map(|(it, _)| it.algorithm));
     options.checksum = checksum::chosen(head)?.or(algorithm);
     if !replaces {
-        options.headers.clone_from(&original.headers);
+        options.headers = storage_class::headers_of_copy(head, &original.headers)?;
     }
     let replaces_tags = self::replaces(head, "x-amz-tagging-directive")?;
     if !replaces_tags && !original.properties.tags.is_empty() {
@@ -43,7 +44,7 @@ pub(super) async fn object(call: &Call) -> Result<Response> {
         || options.encryption != Encryption::Default
         || source.settings.encrypts;
     if source_name == name && version.is_none() && options.checksum == algorithm && !is_encrypted {
-        if !replaces && !replaces_tags {
+        if !replaces && !replaces_tags && !head.headers.contains_key(storage_class::HEADER) {
             let message = format!(
                 "A copy of an object onto itself must change it. Send {DIRECTIVE}: REPLACE."
             );
@@ -57,14 +58,15 @@ pub(super) async fn object(call: &Call) -> Result<Response> {
                 Code::SlowDown
                     .because("Another request replaced the object meanwhile. Retry the copy.")
             };
-            return Ok(object_result(&replaced.ok_or_else(overtaken)?).into());
+            let object = replaced.ok_or_else(overtaken)?;
+            return Ok(call.about(object_result(&object).into(), &object));
         }
     }
     let (size, response) = (original.size, naming_source(original));
     let put = call.files.begin_copy(&call.access, &source, name, options).await?;
     let download = source.read(0..size).await?;
     let work = async { Ok(transfer(download, put).await?.commit().await?) };
-    respond(response, work, object_result, |response, object| response.about(head, object)).await
+    respond(response, work, object_result, |response, object| call.about(response, object)).await
 }
 
 pub(super) async fn part(call: &Call) -> Result<Response> {

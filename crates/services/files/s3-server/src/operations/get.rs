@@ -13,7 +13,7 @@ use crate::{checksum, conditions, metadata};
 use futures::{StreamExt, stream};
 use http::{Method, StatusCode};
 use std::ops::Range;
-use synod_files_server::{Action, Object, OpenObject, Refusal, Right};
+use synod_files_server::{Action, ChecksumType, Object, OpenObject, Refusal, Right};
 
 /// What a response of status 304 repeats beside ETag and time (RFC 9110, section 15.4.5).
 const CACHE_HEADERS: [&str; 2] = ["cache-control", "expires"];
@@ -46,9 +46,10 @@ pub(super) async fn object(call: &Call) -> Result<Response> {
         checked => checked?,
     }
     let selected = select(head, object)?;
-    let response = describe(head, object, selected.as_ref())?.with_headers(overrides);
-    let response = sandboxed(response.about(head, object).with_headers(properties(call, &found)?));
+    let response = describe(head, object, selected.as_ref()).with_headers(overrides);
+    let response = sandboxed(call.about(response, object).with_headers(properties(call, &found)?));
     let range = selected.unwrap_or(0..object.size);
+    let response = with_wanted_checksum(response, head, &found, &range)?;
     let length = range.end - range.start;
     let response = response.with_header("content-length", length.to_string());
     if head.method == Method::HEAD || length == 0 {
@@ -143,7 +144,7 @@ fn part(object: &Object, number: u16) -> Result<Option<Range<u64>>> {
     }
 }
 
-fn describe(head: &Head, object: &Object, range: Option<&Range<u64>>) -> Result<Response> {
+fn describe(head: &Head, object: &Object, range: Option<&Range<u64>>) -> Response {
     let status = if range.is_some() { StatusCode::PARTIAL_CONTENT } else { StatusCode::OK };
     let mut response = validators(status, object)
         .with_header("accept-ranges", "bytes")
@@ -152,11 +153,32 @@ fn describe(head: &Head, object: &Object, range: Option<&Range<u64>>) -> Result<
     if object.etag.parts > 0 && head.query.contains_key("partNumber") {
         response = response.with_header("x-amz-mp-parts-count", object.etag.parts.to_string());
     }
-    Ok(match (range, checksum::is_wanted(head)?) {
-        // SDKs would compare the checksum with the bytes of the range.
-        (Some(Range { start, end }), _) => response
-            .with_header("content-range", format!("bytes {start}-{}/{}", end - 1, object.size)),
-        (None, true) => response.with_checksum(object),
-        (None, false) => response,
-    })
+    let Some(Range { start, end }) = range else { return response };
+    response.with_header("content-range", format!("bytes {start}-{}/{}", end - 1, object.size))
+}
+
+/// SDKs compare the checksum with the bytes that they receive. So, as in AWS, only the whole object has one, and a part of an object
+/// whose checksum is composite.
+fn with_wanted_checksum(
+    response: Response,
+    head: &Head,
+    found: &OpenObject,
+    range: &Range<u64>,
+) -> Result<Response> {
+    if !checksum::is_wanted(head)? {
+        return Ok(response);
+    }
+    let object = found.object();
+    match (head.parameter("partNumber"), &object.checksum) {
+        (Some(number), Some((whole, ChecksumType::Composite))) => {
+            let pieces = found.parts(usize::from(part_number(number)?) - 1, 1)?;
+            let own = pieces.first().and_then(|piece| piece.digests.checksum(whole.algorithm));
+            let Some(own) = own else { return Ok(response) };
+            Ok(response
+                .with_header(checksum::names(own.algorithm).header, checksum::encode(own))
+                .with_header(checksum::TYPE, checksum::type_name(ChecksumType::Composite)))
+        }
+        _ if *range == (0..object.size) => Ok(response.with_checksum(object)),
+        _ => Ok(response),
+    }
 }

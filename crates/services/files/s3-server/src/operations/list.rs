@@ -1,11 +1,13 @@
 //! Lists the objects, versions and uploads of a bucket.
 
 use super::uploads::write_checksum_choice;
-use super::{Call, STORAGE_CLASS, owner};
+use super::{Call, owner};
+use crate::checksum::Shown;
 use crate::encoding::encode_path;
 use crate::error::{Error, Result};
 use crate::head::{Head, version_id};
 use crate::response::{Response, quoted_etag};
+use crate::storage_class;
 use crate::time::xml_time;
 use crate::xml::{Document, Writer};
 use base64::Engine;
@@ -81,7 +83,9 @@ fn write_object(xml: &mut Writer, object: &Object) {
     if !object.version.is_marker {
         xml.text("ETag", quoted_etag(object.etag))
             .text("Size", object.size)
-            .text("StorageClass", STORAGE_CLASS);
+            .text("StorageClass", storage_class::of(&object.headers));
+        let Shown { names, kind, .. } = Shown::of(object);
+        xml.text("ChecksumAlgorithm", names.value).text("ChecksumType", kind);
     }
 }
 
@@ -110,7 +114,7 @@ pub(super) async fn uploads(call: &Call) -> Result<Response> {
                 xml.text("UploadId", id).text("Initiated", xml_time(upload.created_ms));
                 xml.element("Initiator", owner)
                     .element("Owner", owner)
-                    .text("StorageClass", STORAGE_CLASS);
+                    .text("StorageClass", storage_class::of(&upload.headers));
                 write_checksum_choice(xml, upload);
             },
         );

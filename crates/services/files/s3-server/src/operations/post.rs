@@ -64,7 +64,8 @@ pub(crate) async fn object(call: &Call, mut form: Form<'_>) -> Result<Response> 
     }
     let written = put.finish_early().await?;
     declared.verify(written.digests())?;
-    let response = respond(head, &form.fields, &written.commit().await?);
+    let object = written.commit().await?;
+    let response = call.about(respond(head, &form.fields, &object), &object);
     form.finish().await;
     Ok(response)
 }
@@ -100,5 +101,4 @@ fn respond(head: &Head, fields: &Fields, object: &Object) -> Response {
     response
         .with_header("location", redirect.unwrap_or_else(|| head.object_url()))
         .with_etag(object.etag)
-        .about(head, object)
 }

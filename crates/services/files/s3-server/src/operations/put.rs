@@ -4,11 +4,11 @@ use super::Call;
 use super::uploads::part_id;
 use crate::checksum;
 use crate::encryption::{HEADER, confirmation, customer_key};
-use crate::error::Result;
+use crate::error::{Code, Result};
 use crate::payload::Payload;
 use crate::properties::put_options;
 use crate::response::Response;
-use synod_files_server::{Body, Put, PutOptions, Written};
+use synod_files_server::{Algorithm, Body, Put, PutOptions, Upload, Written};
 
 pub(super) async fn object(call: &Call, mut payload: Payload<'_>) -> Result<Response> {
     let head = &call.head;
@@ -19,13 +19,16 @@ pub(super) async fn object(call: &Call, mut payload: Payload<'_>) -> Result<Resp
     let body = describe(&payload)?;
     let put = call.files.begin_put(&call.access, call.name()?, options, body).await?;
     let object = receive(&mut payload, put).await?.commit().await?;
-    Ok(Response::ok().with_etag(object.etag).with_checksum(&object).about(head, &object))
+    Ok(call.about(Response::ok().with_etag(object.etag).with_checksum(&object), &object))
 }
 
 pub(super) async fn part(call: &Call, mut payload: Payload<'_>) -> Result<Response> {
     let (id, body) = (part_id(&call.head)?, describe(&payload)?);
     let key = customer_key(&call.head, HEADER)?;
     let put = call.files.begin_part(&call.access, call.name()?, id, body, key.as_ref()).await?;
+    if call.has_strict_checksums() {
+        check_algorithm(put.upload(), payload.declared.algorithm())?;
+    }
     let written = receive(&mut payload, put).await?;
     let algorithms = payload
         .declared
@@ -37,6 +40,18 @@ pub(super) async fn part(call: &Call, mut payload: Payload<'_>) -> Result<Respon
     let checksums = algorithms.filter_map(|algorithm| piece.digests.checksum(algorithm));
     let headers = checksums.map(|it| (checksum::names(it.algorithm).header, checksum::encode(it)));
     Ok(Response::ok().with_etag(piece.etag()).with_headers(headers).with_headers(encryption))
+}
+
+/// Refuses a part with another kind of checksum than its upload has chosen.
+fn check_algorithm(upload: &Upload, declared: Option<Algorithm>) -> Result<()> {
+    let (Some((chosen, _)), Some(declared)) = (upload.checksum, declared) else { return Ok(()) };
+    if chosen == declared {
+        return Ok(());
+    }
+    let [chosen, declared] = [chosen, declared].map(|algorithm| checksum::names(algorithm).value);
+    Err(Code::InvalidRequest.because(format!(
+        "The upload has the checksum algorithm {chosen}, but the part has {declared}. Send each part with {chosen}."
+    )))
 }
 
 fn describe(payload: &Payload<'_>) -> Result<Body> {

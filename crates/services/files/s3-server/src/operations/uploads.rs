@@ -1,7 +1,7 @@
 //! Begins and aborts multipart uploads, and lists their parts.
 
 use super::list::page_size;
-use super::{Call, STORAGE_CLASS, owner};
+use super::{Call, expiry, owner};
 use crate::checksum;
 use crate::encoding::decimal;
 use crate::encryption::confirmation;
@@ -9,6 +9,7 @@ use crate::error::{Error, Result};
 use crate::head::Head;
 use crate::properties::put_options;
 use crate::response::{Response, quoted_etag};
+use crate::storage_class;
 use crate::time::xml_time;
 use crate::xml::{Document, Writer};
 use synod_files_server::limits::PARTS_MAX;
@@ -29,6 +30,7 @@ pub(super) async fn create(call: &Call) -> Result<Response> {
     });
     Ok(Response::from(document)
         .with_headers(headers)
+        .with_headers(expiry::of_upload(call, &upload))
         .with_headers(confirmation(&call.head, upload.properties.envelope)))
 }
 
@@ -45,7 +47,9 @@ pub(super) async fn list_parts(call: &Call) -> Result<Response> {
         call.files.parts(&call.access, &name, id, after, parts_max).await?;
     let document = Document::new("ListPartsResult", |xml| {
         xml.text("Bucket", name.bucket()).requested_key(name.key()).text("UploadId", id);
-        xml.element("Initiator", owner).element("Owner", owner).text("StorageClass", STORAGE_CLASS);
+        xml.element("Initiator", owner)
+            .element("Owner", owner)
+            .text("StorageClass", storage_class::of(&upload.headers));
         xml.text("PartNumberMarker", after)
             .text("NextPartNumberMarker", parts.last().map_or(after, |(last, _)| *last));
         xml.text("MaxParts", parts_max).text("IsTruncated", is_truncated);
@@ -57,7 +61,7 @@ pub(super) async fn list_parts(call: &Call) -> Result<Response> {
             });
         }
     });
-    Ok(document.into())
+    Ok(Response::from(document).with_headers(expiry::of_upload(call, &upload)))
 }
 
 /// What a client needs to list a part in its completion.

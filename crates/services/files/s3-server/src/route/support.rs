@@ -8,9 +8,10 @@ use super::Operation::{self, *};
 use super::SELECTORS;
 use crate::error::{Error, Result, quoted};
 use crate::head::{AMZ, Head, VERSION_2_PARAMETERS, is_amz};
+use crate::storage_class;
 
 /// Headers that ask for nothing if they have one of these values. Clients send them by default.
-const DEFAULTS: [(&str, &[&str]); 8] = [
+const DEFAULTS: [(&str, &[&str]); 7] = [
     ("x-amz-confirm-remove-self-bucket-access", &["true", "false"]),
     ("x-amz-object-annotation-directive", &["COPY", "EXCLUDE"]),
     // Nothing has an owner, and guides set this to enable ACLs.
@@ -18,7 +19,6 @@ const DEFAULTS: [(&str, &[&str]); 8] = [
     ("x-amz-optional-object-attributes", &["RestoreStatus"]),
     ("x-amz-request-payer", &["requester"]),
     ("x-amz-server-side-encryption-bucket-key-enabled", &["false"]),
-    ("x-amz-storage-class", &["STANDARD", ""]),
     crate::lifecycle::TRANSITION_DEFAULT,
 ];
 
@@ -62,6 +62,9 @@ pub(crate) fn check_support(operation: Operation, head: &Head) -> Result<()> {
 fn check_header(operation: Operation, head: &Head, name: &str) -> Result<()> {
     if name.strip_prefix(AMZ).is_some_and(|name| is_ignored(operation, name)) {
         return Ok(());
+    }
+    if name == storage_class::HEADER {
+        return storage_class::chosen(head).map(drop);
     }
     if let Some((_, accepted)) = DEFAULTS.iter().find(|(known, _)| *known == name) {
         let value = head.header(name)?.unwrap_or_default();
@@ -139,8 +142,8 @@ fn supports_header(operation: Operation, only_reads: bool, name: &str) -> bool {
         | "mp-object-size" => true,
         "copy-source-range" => operation == UploadPartCopy,
         // Headers of responses. Clients that change an object's metadata send back what they have received.
-        "bucket-region" | "id-2" | "mp-parts-count" | "request-id" | "tagging-count"
-        | "version-id" => true,
+        "bucket-region" | "expiration" | "id-2" | "mp-parts-count" | "request-id"
+        | "tagging-count" | "version-id" => true,
         "acl" | "bucket-object-lock-enabled" | "bypass-governance-retention" => true,
         "object-lock-legal-hold"
         | "object-lock-mode"

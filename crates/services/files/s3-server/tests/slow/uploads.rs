@@ -41,7 +41,13 @@ fn parts_become_one_object() {
     let page = server.ok(request(format!("GET /bucket/key?uploadId={id}&part-number-marker=2")));
     assert_eq!(page.all("ChecksumCRC32"), [checksum(Crc32, last)]);
 
-    let complete = completion(&id, &[(2, &etags[1]), (7, &etags[0])]);
+    let listed = |number: usize, etag: &str, data: &[u8]| {
+        let own = format!("<ChecksumCRC32>{}</ChecksumCRC32>", checksum(Crc32, data));
+        format!("<Part><PartNumber>{number}</PartNumber><ETag>{etag}</ETag>{own}</Part>")
+    };
+    let listed = listed(2, &etags[1], first) + &listed(7, &etags[0], last);
+    let complete = request(format!("POST /bucket/key?uploadId={id}"))
+        .body(format!("<CompleteMultipartUpload>{listed}</CompleteMultipartUpload>"));
     assert_eq!(
         server.outcome(complete.clone().header("x-amz-checksum-crc32", "AAAAAA==-2")),
         "400 BadDigest"
