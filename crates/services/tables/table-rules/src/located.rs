@@ -76,7 +76,7 @@ impl Located {
             self.keys.len() < 2 || BTreeSet::from_iter(&self.keys).len() == self.keys.len();
         ensure!(
             is_distinct,
-            "The request contains duplicates: it cannot include multiple operations on one item"
+            "Provided list of item keys contains duplicates: a request cannot include multiple operations on one item"
         );
         Ok(())
     }

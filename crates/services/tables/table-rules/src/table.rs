@@ -155,10 +155,6 @@ impl Table {
                 key.0[0] == self.key.0[0],
                 "The local index {name} must have the partition key of its table"
             );
-            ensure!(
-                key.0[1] != self.key.0[1],
-                "The local index {name} must have another sort key than its table"
-            );
         }
         for known in self
             .attributes()
@@ -224,9 +220,12 @@ impl Table {
 
     /// The key under which the item with this primary key is stored.
     pub fn find(&self, key: &Item) -> Result<Bytes, Invalid> {
-        let names =
-            || self.key.0.iter().map(|it| it.name.as_str()).collect::<Vec<_>>().join(" and ");
-        let fits = key.len() == self.key.0.len() && key.iter().all(|(name, _)| self.key.has(name));
+        let typed = |Attribute { name, kind }: &Attribute| format!("{name} ({kind:?})");
+        let names = || self.key.0.iter().map(typed).collect::<Vec<_>>().join(" and ");
+        let has = |attribute: &Attribute| {
+            key.get(&attribute.name).is_some_and(|value| value.scalar() == Some(attribute.kind))
+        };
+        let fits = key.len() == self.key.0.len() && self.key.0.iter().all(has);
         ensure!(
             fits,
             "The provided key element does not match the schema: a key of {} has exactly {}",

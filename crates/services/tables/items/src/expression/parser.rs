@@ -129,9 +129,10 @@ impl<'a> Parser<'a> {
         }
         let name = self.take();
         ensure!(self.peek() != "(", "The function {name} does not exist, or is not allowed here");
+        // Libraries take the word from the end of this text, and retry with a placeholder.
         ensure!(
             !RESERVED.contains(name.to_ascii_uppercase().as_str()),
-            "Attribute name is a reserved keyword; reserved keyword: {name}. Write #{name}, and define it in ExpressionAttributeNames"
+            "Attribute name is a reserved keyword; reserved keyword: {name}"
         );
         if name.starts_with('#') { self.placeholders.name(name) } else { Ok(name.to_owned()) }
     }
