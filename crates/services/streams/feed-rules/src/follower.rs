@@ -274,15 +274,12 @@ impl Follower {
             .iter()
             .filter(|(event, _)| self.ranges.iter().any(|it| it.contains(event.key())))
         {
-            let item = match history
-                .map(|it| table.as_ref().filter(|table| it.owns(table, change.0.key())))
-            {
-                Some(None) => continue,
-                owned => owned
-                    .flatten()
-                    .map(|table| ItemChange::of(table, change))
-                    .transpose()
-                    .map_err(Interruption::retry)?,
+            let item = match (history, &table) {
+                (None, _) => None,
+                (Some(history), Some(table)) if history.owns(table, change.0.key()) => {
+                    Some(ItemChange::of(history, table, change)?)
+                }
+                (Some(_), _) => continue,
             };
             let key =
                 item.as_ref().map_or_else(|| reporter.key(change.0.key()), ItemChange::message_key);

@@ -1,38 +1,49 @@
 //! The messages about items, in the form of the records of DynamoDB Streams.
 
+use crate::Interruption;
 use bytes::Bytes;
 use serde_json::json;
 use synod_items::Item;
-use synod_items::codec::{DecodeError, Field};
+use synod_items::codec::Field;
 use synod_mvcc::{Event, EventAndPrevious, Revision};
 use synod_table_rules::Table;
+use synod_table_rules::changes::History;
 
 /// A message must fit into a log entry. Only tens of thousands of numbers like 1E125 make the images longer than this.
 const IMAGES_BYTES_MAX: usize = 6 << 20;
+
+/// The member by which consumers recognize a deletion by the time to live.
+const EXPIRY_IDENTITY: &str =
+    r#","userIdentity":{"type":"Service","principalId":"dynamodb.amazonaws.com"}"#;
 
 pub(crate) struct ItemChange<'a> {
     table: &'a Table,
     key: Item,
     old: Option<Item>,
     new: Option<Item>,
+    /// Whether the time to live has deleted the item.
+    has_expired: bool,
 }
 
 impl<'a> ItemChange<'a> {
     pub(crate) fn of(
+        history: History<'_>,
         table: &'a Table,
         (event, previous): &EventAndPrevious,
-    ) -> Result<Self, DecodeError> {
-        let new =
-            if let Event::Put(put) = event { Some(Item::decode(put.value.clone())?) } else { None };
-        let old = previous.as_ref().map(|it| Item::decode(it.value.clone())).transpose()?;
-        let item =
-            new.as_ref().or(old.as_ref()).ok_or(DecodeError::Invalid("a deletion has no item"))?;
-        Ok(Self { table, key: item.only(|it| table.key.has(it)), old, new })
+    ) -> Result<Self, Interruption> {
+        let decode = |value: &Bytes| Item::decode(value.clone()).map_err(Interruption::retry);
+        let new = if let Event::Put(put) = event { Some(decode(&put.value)?) } else { None };
+        let old = previous.as_ref().map(|it| decode(&it.value)).transpose()?;
+        let item = new.as_ref().or(old.as_ref());
+        let item = item.ok_or_else(|| Interruption::retry("a deletion has no item"))?;
+        let may_have_expired = new.is_none() && table.time_to_live().is_some();
+        let has_expired = may_have_expired && history.is_expiry(event.revision())?;
+        Ok(Self { table, key: item.only(|it| table.key.has(it)), old, new, has_expired })
     }
 
     /// The deletion of an item of which only the key is known.
     pub(crate) fn of_absent(table: &'a Table, key: Item) -> Self {
-        Self { table, old: Some(key.clone()), key, new: None }
+        Self { table, old: Some(key.clone()), key, new: None, has_expired: false }
     }
 
     pub(crate) fn message_key(&self) -> Bytes {
@@ -69,6 +80,7 @@ impl<'a> ItemChange<'a> {
         let end = format!(
             r#""SequenceNumber":"{sequence}","SizeBytes":{size},"StreamViewType":"{view}""#
         );
-        Some(format!(r#"{{{start},"tableName":"{table}","dynamodb":{{"ApproximateCreationDateTime":{seconds},"Keys":{key}{images},{end}}}}}"#).into())
+        let identity = if self.has_expired { EXPIRY_IDENTITY } else { "" };
+        Some(format!(r#"{{{start}{identity},"tableName":"{table}","dynamodb":{{"ApproximateCreationDateTime":{seconds},"Keys":{key}{images},{end}}}}}"#).into())
     }
 }

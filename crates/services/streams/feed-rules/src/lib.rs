@@ -17,9 +17,11 @@ mod items;
 mod messages;
 mod position;
 mod source;
+mod stream;
 #[cfg(test)]
 mod tests;
 
 pub use follower::{Follower, Interruption, Lane, STEP_BYTES, Step, TopicKeys};
 pub use position::Position;
 pub use source::Source;
+pub use stream::{read_stream, stream_label};

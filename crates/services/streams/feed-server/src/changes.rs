@@ -64,6 +64,7 @@ impl Feeds {
             )));
         }
         let reader = self.open(user, (&key_space, &source), wanted).await?;
+        self.make_room().await;
         let (start, table) = self.start_of(reader.group(), (&key_space, &source), wanted).await?;
         Ok(Feed {
             start,

@@ -8,16 +8,18 @@
 //! | reporting lag | the members that run the feed | `lags`, `health` |
 //! | stopping a feed whose source is gone | the leader of the service group | `stops` |
 //! | removing the positions of deleted feeds | the leader of each data group | `positions` |
+//! | the streams of tables, for DynamoDB's API | any member | `table_streams` |
 //!
 //! # Invariants
 //! - A feed neither loses nor repeats a change, however many members run it at a time: each entry compares the stored position.
 //! - A feed holds back the compaction of its source only up to its limit. Then it stops.
-//! - A change is published only if the feed's user may read it, by rights that are at least as new as the change.
+//! - A change is published only if the feed's user may read it, by rights that are at least as new as the change. The stream of a table
+//!   has no user, and only administrators may read its topic.
 //! - A stopped feed continues only when a user asks for that, and skips changes only if that user names a new start.
 //!
 //! # Tests
 //! `tests/feeds_in_memory.rs` changes and pauses leaders, and lets held history expire.
-//! `tests/transactions/test_feeds.py` and `test_orders.py` run real nodes and clients.
+//! `tests/transactions/test_feeds.py` and `test_orders.py`, and `tests/tables/test_streams.py`, run real nodes and clients.
 
 mod changes;
 mod health;
@@ -30,9 +32,12 @@ mod runner;
 mod sources;
 mod stops;
 mod supervisor;
+mod table_streams;
 
 pub use changes::{NewFeed, WantedStart};
-pub use synod_feed_rules::TopicKeys;
+pub use synod_feed_rules::{TopicKeys, read_stream};
+pub use synod_table_rules::StreamPage;
+pub use table_streams::reported_stop;
 
 use futures::future::BoxFuture;
 use lags::Lags;
@@ -55,6 +60,15 @@ pub trait TopicReader: std::fmt::Debug + Send + Sync {
         partition: PartitionId,
         from: i64,
     ) -> BoxFuture<'_, Option<TopicKeys>>;
+
+    /// [`read_stream`] on a confirmed state; `None` if the group does not respond.
+    fn values(
+        &self,
+        group: GroupId,
+        partition: PartitionId,
+        from: i64,
+        count_max: u32,
+    ) -> BoxFuture<'_, Option<StreamPage>>;
 }
 
 /// The change feeds, through one node.

@@ -64,8 +64,23 @@ pub(crate) const LINGER_SHARE: u32 = 3;
 /// Health warns of a feed that has not been up to date for this long.
 pub(crate) const LAG_WARNING: Duration = Duration::from_secs(60);
 
-/// How often the positions of deleted feeds are removed.
+/// How often the positions of deleted feeds, and expired streams, are removed.
 pub(crate) const SWEEP_INTERVAL: Duration = Duration::from_hours(1);
 
 /// How long the feed of a deleted table goes on, so that it publishes the last changes.
 pub(crate) const LAST_CHANGES_WAIT: Duration = Duration::from_secs(10);
+
+/// For how long the stream of a table keeps a record, as in DynamoDB.
+pub(crate) const STREAM_RETENTION: Duration = Duration::from_hours(24);
+
+/// How much of a table's name the topic of its stream has. The rest of the topic's name needs up to 70 bytes, of 249.
+pub(crate) const STREAM_TABLE_BYTES_MAX: usize = 150;
+
+/// How long a read of a stream waits for acknowledged changes. It outlasts the start of a new feed on a busy machine.
+pub(crate) const READ_WAIT: Duration = Duration::from_secs(2);
+
+/// How often it looks for them: about once for each entry of a runner.
+pub(crate) const READ_POLL_INTERVAL: Duration = LINGER_MAX;
+
+/// How long disabling a stream waits for its last changes. An idle runner may take a whole interval to store its position.
+pub(crate) const DRAIN_WAIT: Duration = SAVE_INTERVAL.saturating_mul(2);

@@ -1,6 +1,7 @@
 //! Who may read the source of a feed.
 
 use crate::Feeds;
+use crate::table_streams::needs_no_user;
 use synod_access::{Access, Context, Failure, Refused};
 use synod_auth::{Caller, Need, TopicUse};
 use synod_consensus::GroupId;
@@ -42,8 +43,11 @@ impl Feeds {
     ) -> Result<Users, Interruption> {
         // Without the version of a login, so that a new password does not stop the feed.
         let named = |name: &str, group| {
-            let caller =
-                if name.is_empty() { Caller::Nobody } else { Caller::User(name.into(), None) };
+            let caller = match name {
+                _ if needs_no_user(topic, feed) => Caller::Node,
+                "" => Caller::Nobody,
+                name => Caller::User(name.into(), None),
+            };
             self.access_control.on_behalf_of(Context::new(group), caller)
         };
         let mut of_source = named(&feed.source_user, source);

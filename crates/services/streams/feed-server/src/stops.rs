@@ -5,6 +5,7 @@
 use crate::Feeds;
 use crate::limits::{CHECK_INTERVAL, LAST_CHANGES_WAIT};
 use crate::supervisor::ListedFeed;
+use crate::table_streams::reported_stop;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use synod_catalog::{GroupRecord, GroupState};
@@ -23,9 +24,10 @@ impl Feeds {
             lost_at
                 .retain(|id, _| list.iter().any(|listed| listed.topic.id == *id && listed.runs()));
             for listed in list.iter() {
-                match listed.feed.stop() {
-                    Some(why) => self.report_stop(&listed.topic, why),
-                    None => self.stop_if_lost(listed, &mut lost_at).await,
+                if listed.runs() {
+                    self.stop_if_lost(listed, &mut lost_at).await;
+                } else if let Some(why) = reported_stop(&listed.topic) {
+                    self.report_stop(&listed.topic, why);
                 }
             }
             sleep(CHECK_INTERVAL).await;
@@ -34,7 +36,11 @@ impl Feeds {
 
     async fn stop_if_lost(&self, listed: &ListedFeed, lost_at: &mut BTreeMap<TopicId, Instant>) {
         let ListedFeed { topic, feed } = listed;
-        let Some(why) = self.loss_of_source(feed).await else { return };
+        let Some(why) = self.loss_of_source(feed).await else {
+            // The stream of a new table exists before that table.
+            lost_at.remove(&topic.id);
+            return;
+        };
         if feed.table.is_some() {
             let lost = lost_at.entry(topic.id).or_insert_with(Instant::now);
             if lost.elapsed() <= LAST_CHANGES_WAIT {

@@ -58,6 +58,7 @@ impl Feeds {
             never = self.keep_list_current() => never,
             never = self.work_while_there_are_feeds() => never,
             never = self.sweep_positions() => never,
+            never = self.sweep_streams() => never,
         };
         match never {}
     }

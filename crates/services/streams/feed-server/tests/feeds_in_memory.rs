@@ -10,7 +10,7 @@ use std::time::Duration;
 use synod_access::{Access, Context, Failure, Refused};
 use synod_consensus::GroupId;
 use synod_feed_rules::Position;
-use synod_feed_server::{Feeds, NewFeed, TopicKeys, TopicReader, WantedStart};
+use synod_feed_server::{Feeds, NewFeed, StreamPage, TopicKeys, TopicReader, WantedStart};
 use synod_kafka_rules::feed::{State, Stop};
 use synod_kafka_rules::settings::Settings;
 use synod_kafka_rules::topics::Topic;
@@ -48,6 +48,16 @@ impl TopicReader for EmptyTopics {
         let responds = !self.is_silent.load(Ordering::Relaxed);
         Box::pin(ready(responds.then(TopicKeys::default)))
     }
+
+    fn values(
+        &self,
+        _: GroupId,
+        _: PartitionId,
+        _: i64,
+        _: u32,
+    ) -> BoxFuture<'_, Option<StreamPage>> {
+        Box::pin(ready(None))
+    }
 }
 
 struct Fixture {
@@ -69,7 +79,7 @@ impl Fixture {
         let mut all_streams = Vec::new();
         for member in cluster.members() {
             let access_control = member.access_control();
-            let options = StreamsOptions { num_partitions: 1, auto_create_topics: false };
+            let options = StreamsOptions { auto_create_topics: false, ..StreamsOptions::default() };
             let streams = Streams::new(&access_control, Vec::new(), options);
             let tables = Tables::new(&access_control, member.peers(), u64::MAX);
             let server = Feeds::new(

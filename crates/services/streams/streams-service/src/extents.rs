@@ -1,7 +1,7 @@
 //! Reads the offsets and sizes of partitions, from this node or from a host. `docs/format/peer-services.md` has the bytes.
 
 use crate::limits::{EXTENTS_ASKED_MAX, EXTENTS_TIMEOUT, MESSAGE_PAGE_READERS_MAX};
-use crate::{feed_keys, messages, unread};
+use crate::{feed_keys, feed_values, messages, unread};
 use bytes::{Buf, BufMut};
 use futures::future::join_all;
 use std::collections::{BTreeMap, BTreeSet};
@@ -157,6 +157,8 @@ impl Hosts {
             self.respond_unread(GroupId(group), &mut stream).await?
         } else if &mark == feed_keys::MARK {
             self.respond_with_keys(GroupId(group), &mut stream).await?
+        } else if &mark == feed_values::MARK {
+            self.respond_with_values(GroupId(group), &mut stream).await?
         } else {
             let head = [&group.to_le_bytes()[..], &mark].concat();
             let question = read_question(AsyncReadExt::chain(&head[..], &mut stream)).await?;

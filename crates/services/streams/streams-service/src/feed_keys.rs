@@ -9,7 +9,7 @@ use prost::Message;
 use std::{fmt, io};
 use synod_access::Service;
 use synod_consensus::{GroupId, StoreId};
-use synod_feed_server::{TopicKeys, TopicReader};
+use synod_feed_server::{StreamPage, TopicKeys, TopicReader};
 use synod_partitions::{PartitionId, TopicId};
 use synod_service::limits::REPORT_BYTES_MAX;
 use tokio::io::{AsyncRead, AsyncWriteExt};
@@ -56,6 +56,16 @@ impl TopicReader for Hosts {
             }
         };
         Box::pin(self.on_any_host(group, read))
+    }
+
+    fn values(
+        &self,
+        group: GroupId,
+        partition: PartitionId,
+        from: i64,
+        count_max: u32,
+    ) -> BoxFuture<'_, Option<StreamPage>> {
+        Box::pin(self.values_of_any_host(group, partition, from, count_max))
     }
 }
 

@@ -15,6 +15,7 @@ mod consumption;
 mod diagnosis;
 mod extents;
 mod feed_keys;
+mod feed_values;
 mod history;
 mod limits;
 mod messages;

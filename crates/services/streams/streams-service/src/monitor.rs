@@ -25,6 +25,7 @@ use synod_kafka_rules::topics::Topic;
 use synod_kafka_server::Streams;
 use synod_partitions::PartitionId;
 use synod_service::{PartitionCounts, Recent};
+use synod_table_server::TableStreams;
 use tokio::task::spawn_blocking;
 
 /// A consumer group without members counts as idle this long after its last commit. Batch jobs commit about hourly.
@@ -47,7 +48,7 @@ impl fmt::Debug for StreamsMonitor {
 }
 
 impl StreamsMonitor {
-    /// Adds its metrics, and `streams` for Kafka's protocol, to the extensions of `frontend`.
+    /// Adds its metrics, `streams` for Kafka's protocol, and its feeds to the extensions of `frontend`.
     pub fn new(
         frontend: &mut Frontend,
         streams: Streams,
@@ -62,6 +63,8 @@ impl StreamsMonitor {
         frontend.extensions.insert(partition_counts(streams.clone()));
         let feeds =
             Feeds::new(&frontend.access_control, streams.clone(), tables, Box::new(hosts.clone()));
+        frontend.extensions.insert(feeds.clone());
+        frontend.extensions.insert::<Arc<dyn TableStreams>>(feeds.clone());
         let monitor = Self { streams, feeds, hosts, series, history: Arc::default() };
         let measured = monitor.clone();
         frontend

@@ -4,6 +4,7 @@ use crate::StreamsMonitor;
 use crate::calls::Streams;
 use futures::future::BoxFuture;
 use synod_api::synod::streams::v1::streams_server::StreamsServer;
+use synod_feed_server::reported_stop;
 use synod_frontend::http::Services;
 use synod_frontend::{Frontend, MetricsText};
 use synod_service::{
@@ -37,7 +38,7 @@ impl RunningService for StreamsMonitor {
                 self.streams().compacted_bytes(),
             );
             let topics = self.streams().topics().unwrap_or_default();
-            let stopped = topics.feeds().filter(|(_, feed)| feed.stop().is_some()).count();
+            let stopped = topics.feeds().filter_map(|(topic, _)| reported_stop(topic)).count();
             text.single("synod_feeds_stopped", "gauge", "Change feeds that have stopped.", stopped);
             let help = "For how long the slowest change feed that this member runs has not been up to date.";
             text.single("synod_feeds_lag_seconds", "gauge", help, self.feeds.lag().as_secs());

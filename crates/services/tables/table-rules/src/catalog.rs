@@ -146,12 +146,13 @@ impl Session<'_> {
         ranked.first().map(|(_, group)| *group).ok_or(Error::Unavailable)
     }
 
-    /// Creates a table in a group.
+    /// Creates a table in a group. It draws the id, unless the caller has done that.
     pub async fn create(self, table: &Table, settings: &Bytes, group: GroupId) -> Result<Entry> {
-        let (id, created_ms) = (self.cluster.draw(), self.cluster.now_ms());
+        let id = if table.id == 0 { self.cluster.draw() } else { table.id };
+        let created_ms = self.cluster.now_ms();
         self.settle(&table.name, |found| {
             if found.is_ok() {
-                return Err(Error::InUse(format!("Table already exists: {}", table.name)));
+                return Err(Error::table_exists(&table.name));
             }
             let others = self.entries()?;
             if others.len() as u64 >= TABLES_MAX {

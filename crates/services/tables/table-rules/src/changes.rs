@@ -2,7 +2,7 @@
 //!
 //! Only changes of items that the group owned at the time count. So the copy of a move, and its deletion afterwards, are none.
 
-use crate::layout::{self, OWNERSHIP, PROGRESS};
+use crate::layout::{self, EXPIRY_MARK, OWNERSHIP, PROGRESS};
 use crate::moves::Progress;
 use crate::table::Ownership;
 use crate::{Hashes, Result, Table};
@@ -53,6 +53,13 @@ impl History<'_> {
                 .first_change_after(&key, self.state.compact_revision().max(Revision(0)))?
                 .map(|it| it.revision()),
         })
+    }
+
+    /// Whether the time to live has made the deletions of a revision.
+    pub fn is_expiry(self, revision: Revision) -> Result<bool> {
+        let mark = KeyRange::single(layout::key(EXPIRY_MARK, 0));
+        let range = Range { revision: Some(revision), ..Range::of(mark) };
+        Ok(self.state.range_stale(&range)?.keys.iter().any(|mark| mark.mod_revision == revision))
     }
 
     /// Whether the item that is stored under `key` belongs to the group.

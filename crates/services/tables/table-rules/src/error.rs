@@ -95,6 +95,18 @@ impl Error {
         }
     }
 
+    /// For a new table whose name is taken.
+    #[must_use]
+    pub fn table_exists(name: &str) -> Self {
+        Self::InUse(format!("Table already exists: {name}"))
+    }
+
+    /// For a second stream of a table.
+    #[must_use]
+    pub fn stream_exists(table: &str) -> Self {
+        Self::Invalid(format!("Table already has an enabled stream: TableName: {table}"))
+    }
+
     /// For items that do not fit into a transaction.
     #[must_use]
     pub fn too_large() -> Self {

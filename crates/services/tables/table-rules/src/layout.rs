@@ -9,6 +9,8 @@ pub(crate) const ITEM: u8 = b'i';
 pub(crate) const TOKEN: u8 = b'k';
 pub(crate) const PROGRESS: u8 = b'm';
 pub(crate) const OWNERSHIP: u8 = b'o';
+/// The kind of one key in each group, with the table id 0. An entry that deletes expired items of a followed table writes it.
+pub(crate) const EXPIRY_MARK: u8 = b't';
 pub(crate) const INDEX_ENTRY: u8 = b'x';
 
 /// The length of a [`key`].

@@ -1,7 +1,7 @@
 //! Ends what time ends in a table group: freezes, items with a time to live, and tokens.
 
 use crate::draft::{Draft, first_keys, ownerships};
-use crate::layout::{self, OWNERSHIP, TOKEN};
+use crate::layout::{self, EXPIRY_MARK, OWNERSHIP, TOKEN};
 use crate::limits::{EXPIRED_SECONDS_MAX, FREEZE_TIMEOUT, TOKEN_LIFETIME_MS};
 use crate::schema::expiring;
 use crate::table::Ownership;
@@ -110,10 +110,13 @@ impl Sweeper {
                 .remove(&prefix)
                 .unwrap_or_else(|| at((now_ms / 1000).saturating_sub(EXPIRED_SECONDS_MAX)));
             let (keys, version) = (start..at(now_ms / 1000), table.version);
-            let Expired { draft, count, next, is_empty } =
+            let Expired { mut draft, count, next, is_empty } =
                 session.offload(move || expired_items(&state, group, version, keys)).await?;
             has_found_nothing &= is_empty;
             self.passes.extend(next.map(|it| (prefix, it)));
+            if count > 0 && table.is_followed && session.cluster.has_version_5() {
+                draft.set(layout::key(EXPIRY_MARK, 0), Some(Bytes::new()));
+            }
             // After a conflict with a client, the next pass finds the other items again.
             self.expired += draft.propose(session).await.map_or(0, |()| count);
         }

@@ -8,6 +8,7 @@
 //! | hold the memory of a read only while it can be answered | `read_memory` |
 //! | run the background work of leaders, and report on it | `upkeep`, `findings`, `metrics` |
 //! | keep revisions readable for SQL and feeds | `snapshot`, `holds` |
+//! | create a table with its stream | `streams` |
 //!
 //! # Invariants
 //! - Every request of a client runs in [`Tables::run`], by rights that are as new as each group that it touches requires.
@@ -29,6 +30,7 @@ mod queue;
 mod read_memory;
 mod rights;
 mod snapshot;
+mod streams;
 mod upkeep;
 mod workers;
 
@@ -36,6 +38,7 @@ pub use limits::GROUP_BYTES_DEFAULT;
 pub use read_memory::ReadMemory;
 pub use rights::{needs_for, needs_to_read, needs_to_write};
 pub use snapshot::Snapshot;
+pub use streams::TableStreams;
 
 use bytes::Bytes;
 use node::Node;
@@ -101,6 +104,17 @@ impl Tables {
                 result => return result,
             }
         }
+    }
+
+    /// Refuses a user who lacks any of `needs`, for a request that touches no table group.
+    pub async fn require(&self, user: &Access, needs: &[Need]) -> Result<()> {
+        self.run(user, needs, |_| std::future::ready(Ok(()))).await
+    }
+
+    /// Like [`Tables::require`], by rights that have every change from before this call.
+    pub async fn require_now(&self, user: &Access, needs: &[Need]) -> Result<()> {
+        user.confirm_rights().await.map_err(|failure| refusal(user, needs, failure))?;
+        self.require(user, needs).await
     }
 
     /// The tables that a user may see, by name.

@@ -1,0 +1,229 @@
+//! The streams of tables. Each is a feed whose topic has one partition, and a name that only administrators may use.
+//!
+//! The topic is the only record of a stream, so a table and its stream cannot disagree. A stream is enabled while its feed runs. That
+//! feed has no user: the protocol checks each reader's right to the table.
+
+mod catch_up;
+mod expiry;
+
+use crate::limits::{DRAIN_WAIT, KEEP_HISTORY_DEFAULT, STREAM_RETENTION, STREAM_TABLE_BYTES_MAX};
+use crate::{Feeds, NewFeed, WantedStart};
+use futures::future::BoxFuture;
+use std::sync::Arc;
+use synod_auth::TABLE_STREAM_PREFIX;
+use synod_consensus::GroupId;
+use synod_feed_rules::stream_label;
+use synod_kafka_rules::feed::{Feed, Start, State, Stop, TABLE_SCHEME, TableStart};
+use synod_kafka_rules::settings::Settings;
+use synod_kafka_rules::topics::{Topic, Topics};
+use synod_kafka_wire::ErrorCode;
+use synod_mvcc::Revision;
+use synod_table_rules::{Error, Result, Stream, StreamPage, StreamView, Table};
+use synod_table_server::TableStreams;
+use tokio::time::timeout;
+
+/// The name ends with what the feed does not store. Two nodes that enable the same stream at once choose the same one.
+fn topic_name(table: &str, table_id: u64, number: u64, view: StreamView) -> String {
+    let view = view.name();
+    format!("{TABLE_STREAM_PREFIX}{table:.STREAM_TABLE_BYTES_MAX$}.{table_id:016x}.{number}.{view}")
+}
+
+/// The stream that a topic stores, if it stores one.
+fn stream_of(topic: &Topic) -> Option<Stream> {
+    let mut parts = topic.name.strip_prefix(TABLE_STREAM_PREFIX)?.rsplit('.');
+    let view = StreamView::named(parts.next()?)?;
+    let number = parts.next()?.parse().ok()?;
+    let feed = topic.feed.as_ref()?;
+    let created_ms = topic.created_ms?;
+    Some(Stream {
+        table: feed.source.strip_prefix(TABLE_SCHEME)?.to_owned(),
+        table_id: feed.table.as_ref()?.id,
+        number,
+        view,
+        created_ms: created_ms.unsigned_abs(),
+        label: stream_label(created_ms),
+        is_enabled: feed.stop().is_none(),
+    })
+}
+
+/// All streams, with their topics.
+fn streams_in(topics: &Topics) -> impl Iterator<Item = (&Arc<Topic>, Stream)> {
+    topics.feeds().filter_map(|(topic, _)| Some((topic, stream_of(topic)?)))
+}
+
+/// Whether a feed is that of a stream, and so runs by the rights of the node.
+pub(crate) fn needs_no_user(topic: &str, feed: &Feed) -> bool {
+    topic.starts_with(TABLE_STREAM_PREFIX) && feed.user.is_empty() && feed.table.is_some()
+}
+
+/// Why a feed has stopped, if an operator should know that. It is normal for a stream to be disabled, or to lose its table.
+#[must_use]
+pub fn reported_stop(topic: &Topic) -> Option<Stop> {
+    let why = topic.feed.as_ref()?.stop()?;
+    let is_normal = matches!(why, Stop::Requested | Stop::Deleted) && stream_of(topic).is_some();
+    (!is_normal).then_some(why)
+}
+
+fn of_topics(error: synod_kafka_rules::Error) -> Error {
+    match error.code {
+        ErrorCode::REQUEST_TIMED_OUT => Error::Unknown,
+        ErrorCode::LEADER_NOT_AVAILABLE => Error::Unavailable,
+        ErrorCode::POLICY_VIOLATION => Error::DiskFull,
+        _ => Error::Limit(format!("The stream cannot be changed: {}", error.text)),
+    }
+}
+
+impl TableStreams for Feeds {
+    fn list(&self) -> BoxFuture<'_, Result<Vec<Stream>>> {
+        Box::pin(async {
+            let topics = self.confirmed_topics().await?;
+            Ok(streams_in(&topics).map(|(_, stream)| stream).collect())
+        })
+    }
+
+    fn prepare<'a>(&'a self, table: &'a Table, view: StreamView) -> BoxFuture<'a, Result<Stream>> {
+        Box::pin(async move {
+            self.make_room().await;
+            self.create_stream(table, 1, view, self.feed_of_new(table)).await
+        })
+    }
+
+    fn enable<'a>(&'a self, table: &'a Table, view: StreamView) -> BoxFuture<'a, Result<Stream>> {
+        Box::pin(self.enable_stream(table, view))
+    }
+
+    fn disable<'a>(&'a self, table: &'a Table) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async {
+            for (topic, _) in self.streams_of(table).await? {
+                self.end_stream(&topic, table).await?;
+            }
+            Ok(())
+        })
+    }
+
+    fn remove<'a>(&'a self, stream: &'a Stream) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async { self.delete_stream(&*self.topic_of(stream)?).await })
+    }
+
+    fn read<'a>(
+        &'a self,
+        stream: &'a Stream,
+        from: i64,
+        count_max: u32,
+    ) -> BoxFuture<'a, Result<StreamPage>> {
+        Box::pin(async move {
+            let topic = self.topic_of(stream)?;
+            self.await_acknowledged_changes(&topic).await;
+            self.read_page(&topic, from, count_max).await
+        })
+    }
+}
+
+impl Feeds {
+    async fn confirmed_topics(&self) -> Result<Arc<Topics>> {
+        self.streams.current_topics().await.map_err(|_| Error::Unavailable)
+    }
+
+    async fn streams_of(&self, table: &Table) -> Result<Vec<(Arc<Topic>, Stream)>> {
+        let topics = self.confirmed_topics().await?;
+        let own = streams_in(&topics).filter(|(_, stream)| stream.table_id == table.id);
+        Ok(own.map(|(topic, stream)| (Arc::clone(topic), stream)).collect())
+    }
+
+    /// By this node's topics, from which the caller has the stream.
+    fn topic_of(&self, stream: &Stream) -> Result<Arc<Topic>> {
+        let topics = self.streams.topics().map_err(|_| Error::Unavailable)?;
+        let name = topic_name(&stream.table, stream.table_id, stream.number, stream.view);
+        let gone =
+            || Error::NotFound("Requested resource not found: the stream has expired".into());
+        topics.by_name(&name).cloned().ok_or_else(gone)
+    }
+
+    async fn read_page(&self, topic: &Topic, from: i64, count_max: u32) -> Result<StreamPage> {
+        let (partition, group) = topic.partition(0).expect("every topic has a partition");
+        self.topic_reader.values(group, partition, from, count_max).await.ok_or(Error::Unavailable)
+    }
+
+    /// A feed that names no group, and so follows each from when it gets a part in the table.
+    fn feed_of_new(&self, table: &Table) -> Feed {
+        Feed {
+            key_space: String::new(),
+            source: format!("{TABLE_SCHEME}{}", table.name),
+            start: Start {
+                epoch: 0,
+                cluster: self.node.identity().cluster_id,
+                group: GroupId::DEFAULT,
+                revision: Revision(0),
+                has_snapshot: false,
+            },
+            user: String::new(),
+            source_user: String::new(),
+            keep_history_ms: KEEP_HISTORY_DEFAULT.as_secs() * 1000,
+            state: State::Running,
+            table: Some(TableStart { id: table.id, revisions: Vec::new() }),
+        }
+    }
+
+    async fn enable_stream(&self, table: &Table, view: StreamView) -> Result<Stream> {
+        let earlier = self.streams_of(table).await?;
+        if earlier.iter().any(|(_, stream)| stream.is_enabled) {
+            return Err(Error::stream_exists(&table.name));
+        }
+        // Health no longer reports one that a fault has stopped.
+        for (topic, _) in &earlier {
+            self.end_stream(topic, table).await?;
+        }
+        let source = format!("{TABLE_SCHEME}{}", table.name);
+        let new = NewFeed { key_space: String::new(), source, keep_history: None };
+        let now = WantedStart { has_snapshot: false, revision: None, login: None };
+        let feed = self.define(&self.node, new, &now).await.map_err(of_topics)?;
+        if feed.table.as_ref().is_none_or(|start| start.id != table.id) {
+            return Err(Error::Conflict);
+        }
+        let last = earlier.iter().map(|(_, stream)| stream.number).max().unwrap_or(0);
+        self.create_stream(table, last.saturating_add(1), view, feed).await
+    }
+
+    async fn create_stream(
+        &self,
+        table: &Table,
+        number: u64,
+        view: StreamView,
+        feed: Feed,
+    ) -> Result<Stream> {
+        let name = topic_name(&table.name, table.id, number, view);
+        let retention_ms = STREAM_RETENTION.as_millis().to_string();
+        let settings = Settings::parse([("retention.ms", retention_ms.as_str())]);
+        match self.streams.create_topic(&self.node, &name, 1, settings, Some(feed)).await {
+            Ok(topic) => Ok(stream_of(&topic).expect("it has the name and the feed of a stream")),
+            Err(error) if error.code == ErrorCode::TOPIC_ALREADY_EXISTS => {
+                Err(Error::stream_exists(&table.name))
+            }
+            Err(error) => Err(of_topics(error)),
+        }
+    }
+
+    /// Lets a stream get the table's acknowledged changes, unless it has stopped, and notes that a user has ended it.
+    async fn end_stream(&self, topic: &Arc<Topic>, table: &Table) -> Result<()> {
+        let Some(feed) = &topic.feed else { return Ok(()) };
+        match feed.stop() {
+            Some(Stop::Requested) => return Ok(()),
+            Some(_) => {}
+            None => {
+                let drained = timeout(DRAIN_WAIT, self.drain(topic, feed, &table.name)).await;
+                drained.map_err(|_| Error::Unavailable)??;
+            }
+        }
+        let ended = Feed { state: State::Stopped(Stop::Requested), ..feed.clone() };
+        match self.streams.replace_feed(&self.node, topic, ended).await {
+            Ok(true) => Ok(()),
+            Ok(false) => Err(Error::Unavailable),
+            Err(failure) => Err(of_topics(synod_kafka_server::error_of(&failure))),
+        }
+    }
+
+    async fn delete_stream(&self, topic: &Topic) -> Result<()> {
+        let deleted = self.streams.delete_topic(&self.node, &topic.name, Some(topic.id)).await;
+        deleted.map(drop).map_err(of_topics)
+    }
+}

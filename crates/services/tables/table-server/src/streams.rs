@@ -1,0 +1,76 @@
+//! The interface to the streams of tables. The server of change feeds implements it, because it depends on this crate.
+
+use crate::Tables;
+use crate::rights::needs_to_manage;
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use synod_access::Access;
+use synod_table_rules::{Cluster, Entry, Error, Result, Stream, StreamPage, StreamView, Table};
+
+/// The streams of all tables. It checks no rights.
+pub trait TableStreams: std::fmt::Debug + Send + Sync {
+    /// All streams as of now, also disabled ones.
+    fn list(&self) -> BoxFuture<'_, Result<Vec<Stream>>>;
+
+    /// Creates the stream of a table that has its id, and is about to be created. It will have all changes of the table.
+    fn prepare<'a>(&'a self, table: &'a Table, view: StreamView) -> BoxFuture<'a, Result<Stream>>;
+
+    /// Creates a stream that begins with the next change of a table. Fails if the table has an enabled one.
+    fn enable<'a>(&'a self, table: &'a Table, view: StreamView) -> BoxFuture<'a, Result<Stream>>;
+
+    /// Ends the stream of a table, if it has one, after the changes that were acknowledged before this call.
+    fn disable<'a>(&'a self, table: &'a Table) -> BoxFuture<'a, Result<()>>;
+
+    /// Deletes a stream with its records.
+    fn remove<'a>(&'a self, stream: &'a Stream) -> BoxFuture<'a, Result<()>>;
+
+    /// Reads up to `count_max` records from an offset on, and none if that is not retained. It first waits briefly for the changes
+    /// that were acknowledged before this call.
+    fn read<'a>(
+        &'a self,
+        stream: &'a Stream,
+        from: i64,
+        count_max: u32,
+    ) -> BoxFuture<'a, Result<StreamPage>>;
+}
+
+impl Tables {
+    /// Creates a table with a stream.
+    ///
+    /// The stream comes first, so that the table never exists without it. If the node dies in between, the stream ends like that of a
+    /// deleted table.
+    pub async fn create_with_stream(
+        &self,
+        user: &Access,
+        (table, settings): (&Table, &Bytes),
+        streams: &dyn TableStreams,
+        view: StreamView,
+    ) -> Result<(Entry, Stream)> {
+        self.require_free_name(user, &table.name).await?;
+        self.require_cluster_version()?;
+        // A stream waits only some seconds for its table, and the first table would spend them on this.
+        self.as_node().retry(|| self.node.create_groups(0)).await?;
+
+        let mut table = table.clone();
+        table.id = self.node.draw().max(1);
+        table.is_followed = true;
+        let stream = streams.prepare(&table, view).await?;
+        match self.create(user, &table, settings).await {
+            Ok(entry) => Ok((entry, stream)),
+            Err(error @ (Error::Unknown | Error::Fatal(_))) => Err(error),
+            Err(error) => {
+                // If this fails, the stream expires.
+                _ = streams.remove(&stream).await;
+                Err(error)
+            }
+        }
+    }
+
+    async fn require_free_name(&self, user: &Access, name: &str) -> Result<()> {
+        match self.run(user, &needs_to_manage(user, name), |session| session.describe(name)).await {
+            Ok(_) => Err(Error::table_exists(name)),
+            Err(Error::NotFound(_)) => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+}
