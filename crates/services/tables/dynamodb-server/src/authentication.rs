@@ -1,8 +1,8 @@
 //! Finds the user of a request: by its signature, or else by the certificate of its connection.
 
-use crate::PROTOCOL;
 use crate::error::{Error, Result};
-use http::header::{AUTHORIZATION, ORIGIN};
+use crate::{PROTOCOL, cors};
+use http::header::AUTHORIZATION;
 use http::request::Parts;
 use ring::digest::{SHA256, digest};
 use ring::hmac;
@@ -29,7 +29,8 @@ pub(crate) async fn authenticate(
         format!("{PROTOCOL}/{operation}"),
         String::new(),
     );
-    let claim = match claim_of(parts, control.clients_time()) {
+    let origin = cors::allowed_origin(&frontend.origins, parts);
+    let claim = match origin.and_then(|_| claim_of(parts, control.clients_time())) {
         Ok(Some(claim)) => claim,
         unsigned => {
             let certificate = peer.and_then(|it| it.certified_name.as_ref());
@@ -73,13 +74,6 @@ pub(crate) async fn authenticate(
 }
 
 fn claim_of(parts: &Parts, now: Duration) -> Result<Option<Claim>> {
-    // After DNS rebinding, any page could otherwise write to a node that its user can reach.
-    if parts.headers.contains_key(ORIGIN) {
-        return Err(Error::new(
-            "AccessDeniedException",
-            "Web pages cannot use this port: send the request without an Origin header",
-        ));
-    }
     let Some(header) = parts.headers.get(AUTHORIZATION) else { return Ok(None) };
     let incomplete = |text: String| Error::new("IncompleteSignatureException", text);
     let time = parts.headers.get("x-amz-date").and_then(|it| parse_time(it.to_str().ok()?));

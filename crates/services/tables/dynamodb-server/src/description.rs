@@ -1,30 +1,43 @@
 //! DynamoDB's `TableDescription`.
 
-use crate::reply::{push, without_nulls};
+use crate::reply::{push, seconds, without_nulls};
 use crate::service::Call;
 use crate::settings::{BillingMode, Settings, Throughput};
+use crate::streams::specification;
 use serde_json::{Value, json};
-use synod_table_rules::{Entry, IndexKind, KeySchema, Survey};
+use synod_table_rules::{Entry, IndexKind, KeySchema, Stream, Survey};
 
-pub(crate) fn description(call: &Call<'_>, entry: &Entry, survey: &Survey, status: &str) -> Value {
+pub(crate) fn table_arn(region: &str, table: &str) -> String {
+    format!("arn:aws:dynamodb:{region}:000000000000:table/{table}")
+}
+
+/// `stream` is the table's newest one.
+pub(crate) fn description(
+    call: &Call<'_>,
+    entry: &Entry,
+    stream: Option<&Stream>,
+    survey: &Survey,
+    status: &str,
+) -> Value {
     let (table, mut settings, size) =
         (&entry.table, Settings::of(entry), survey.size(&entry.table));
-    let (arn, created) = (
-        format!("arn:aws:dynamodb:{}:000000000000:table/{}", call.region, table.name),
-        table.created_ms as f64 / 1000.0,
-    );
+    let arn = table_arn(&call.region, &table.name);
     let attributes: Value = table
         .attributes()
         .iter()
         .map(|it| json!({ "AttributeName": it.name, "AttributeType": it.kind }))
         .collect();
     let mut described = json!({
-        "TableName": table.name, "TableArn": arn, "TableStatus": status, "CreationDateTime": created,
+        "TableName": table.name, "TableArn": arn, "TableStatus": status, "CreationDateTime": seconds(table.created_ms),
         "TableId": format!("{:08x}-0000-4000-8000-{:012x}", table.id >> 32, table.id as u32),
         "KeySchema": key_schema(&table.key), "AttributeDefinitions": attributes,
         "ItemCount": size.items, "TableSizeBytes": size.bytes, "DeletionProtectionEnabled": settings.is_protected,
         "TableClassSummary": settings.class.map(|it| json!({ "TableClass": it })),
+        "SSEDescription": settings.encryption.as_ref().map(|it| it.description(call.protection)),
     });
+    if let Some(stream) = stream {
+        specification::describe(&mut described, stream, &call.region);
+    }
     if settings.billing_mode == BillingMode::PayPerRequest {
         described["BillingModeSummary"] = json!({ "BillingMode": settings.billing_mode });
     }
@@ -56,7 +69,7 @@ pub(crate) fn description(call: &Call<'_>, entry: &Entry, survey: &Survey, statu
     without_nulls(described)
 }
 
-fn key_schema(key: &KeySchema) -> Value {
+pub(crate) fn key_schema(key: &KeySchema) -> Value {
     key.0
         .iter()
         .zip(["HASH", "RANGE"])

@@ -1,6 +1,7 @@
 //! DynamoDB's errors.
 
 use crate::limits::MESSAGE_CHARS_MAX;
+use crate::texts;
 use http::StatusCode;
 use serde_json::{Value, json};
 use synod_frontend::Outcome;
@@ -12,8 +13,10 @@ pub(crate) type Result<T> = std::result::Result<T, Error>;
 
 const INTERNAL: &str = "InternalServerError";
 const UNAVAILABLE: &str = "ServiceUnavailable";
+const NOT_FOUND: &str = "ResourceNotFoundException";
+const TABLE_NOT_FOUND: &str = "TableNotFoundException";
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Error {
     code: &'static str,
     pub(crate) message: String,
@@ -30,6 +33,14 @@ impl Error {
             outcome: Outcome::Refused,
             detail: None,
         }
+    }
+
+    /// The operations about backups have another code for a missing table.
+    pub(crate) fn about_backups(mut self) -> Self {
+        if self.code == NOT_FOUND {
+            self.code = TABLE_NOT_FOUND;
+        }
+        self
     }
 
     pub(crate) fn status(&self) -> StatusCode {
@@ -54,7 +65,7 @@ impl Error {
             | "UnrecognizedClientException"
             | "MissingAuthenticationTokenException" => Cause::Login,
             "AccessDeniedException" => Cause::Denied,
-            "ResourceNotFoundException" => Cause::Missing,
+            NOT_FOUND | TABLE_NOT_FOUND | "TrimmedDataAccessException" => Cause::Missing,
             "LimitExceededException" | "ThrottlingException" => Cause::Limit,
             "TransactionConflictException" => Cause::Conflict,
             "UnknownOperationException" => Cause::Unsupported,
@@ -89,7 +100,7 @@ impl From<TableError> for Error {
         use TableError::*;
         let (code, outcome) = match error {
             Invalid(_) => ("ValidationException", Outcome::Refused),
-            NotFound(_) => ("ResourceNotFoundException", Outcome::Refused),
+            NotFound(_) => (NOT_FOUND, Outcome::Refused),
             InUse(_) => ("ResourceInUseException", Outcome::Refused),
             Limit(_) => ("LimitExceededException", Outcome::Refused),
             Denied(_) => ("AccessDeniedException", Outcome::Refused),
@@ -108,6 +119,10 @@ impl From<TableError> for Error {
         if let Fatal(reason) = &error {
             tracing::warn!(reason, "a request to a table failed");
         }
-        Self { outcome, ..Self::new(code, error) }
+        let message = match &error {
+            Invalid(text) => texts::of_invalid(text).to_owned(),
+            other => other.to_string(),
+        };
+        Self { outcome, ..Self::new(code, message) }
     }
 }

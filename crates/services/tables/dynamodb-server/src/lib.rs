@@ -2,10 +2,13 @@
 //!
 //! | step | module |
 //! |---|---|
-//! | read the body, find the user, send the response | `service`, `authentication` |
+//! | read the body, find the user, send the response | `service`, `authentication`, `cors` |
 //! | parse the parameters of items, with their expressions | `parameters`, `legacy` |
 //! | read and write items | `reads`, `writes`, `transactions`, `reply`, `contention` |
-//! | define tables | `tables`, `settings`, `description` |
+//! | define tables | `tables`, `settings`, `protection`, `description` |
+//! | read the streams of tables | `streams` |
+//! | describe the service | `account` |
+//! | word errors | `error`, `texts` |
 //!
 //! # Invariants
 //! - An operation or a parameter that is not supported is refused by name, before anything is written.
@@ -15,21 +18,27 @@
 //! `tests/dynamodb_in_memory.rs` sends transactions to the HTTP service, on the cluster in memory. `tests/tables/` at the root runs AWS's
 //! SDKs and other programs against real nodes, and compares responses with those of two other servers.
 
+mod account;
 mod authentication;
 mod contention;
+mod cors;
 mod description;
 mod error;
 mod legacy;
 mod limits;
 mod parameters;
+mod protection;
 mod reads;
 mod reply;
 mod service;
 mod settings;
+mod streams;
 mod tables;
+mod texts;
 mod transactions;
 mod writes;
 
+pub use protection::{Backups, Protection};
 pub use service::http_service;
 
 use synod_access::Failure;
@@ -40,7 +49,8 @@ use synod_table_rules::Action;
 /// The protocol's name in signatures, in metrics and in the audit log.
 const PROTOCOL: &str = "dynamodb";
 
-/// The protocol. It serves the [`synod_table_server::Tables`] among the extensions of its frontend.
+/// The protocol. It serves the [`synod_table_server::Tables`] among the extensions of its frontend, with their
+/// [`synod_table_server::TableStreams`] and [`Protection`].
 #[derive(Debug, Default)]
 pub struct DynamoDb;
 

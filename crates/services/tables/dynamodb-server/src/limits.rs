@@ -15,8 +15,17 @@ pub(crate) const BATCH_WRITES_MAX: usize = 25;
 /// The segments of a scan.
 pub(crate) const SEGMENTS_MAX: u32 = 1_000_000;
 
-/// The names in one response to `ListTables`.
+/// The names in one response to `ListTables` or `ListStreams`.
 pub(crate) const LISTED_MAX: usize = 100;
+
+/// The records in one response to `GetRecords`.
+pub(crate) const STREAM_RECORDS_MAX: u32 = 1000;
+
+/// The period of point-in-time recovery.
+pub(crate) const RECOVERY_DAYS_MAX: u64 = 35;
+
+/// The id of a key in Amazon's KMS.
+pub(crate) const KEY_ID_BYTES_MAX: usize = 2048;
 
 /// The characters of a `ClientRequestToken`.
 pub(crate) const TOKEN_CHARS_MAX: usize = 36;

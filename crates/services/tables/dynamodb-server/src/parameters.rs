@@ -3,6 +3,7 @@
 use crate::error::{Error, Result};
 use crate::legacy::{self, AttributeUpdate, Comparison, Joiner};
 use crate::reply::Detail;
+use crate::texts::INVALID_VALUES;
 use serde::de::{DeserializeOwned, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use std::collections::BTreeMap;
@@ -25,7 +26,7 @@ pub(crate) fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T> {
                 Error::new("SerializationException", text)
             }
             None => invalid!(
-                "One or more parameter values were invalid: {}",
+                "{INVALID_VALUES}{}",
                 text.rsplit_once(" at line ").map_or(&*text, |it| it.0)
             )
             .into(),
@@ -214,13 +215,8 @@ impl Parameters {
         ] {
             comparisons.take_if(|it| it.is_empty());
         }
-        if let Some((old, new)) = self
-            .left()
-            .find(|it| LEGACY.contains(it))
-            .zip(self.left().find(|it| it.ends_with("_expression")))
-        {
-            return Err(invalid!("Can not use both expression and non-expression parameters in the same request: {} and {}", pascal_case(new), pascal_case(old)).into());
-        }
+        self.attribute_updates.take_if(|it| it.is_empty());
+        self.refuse_mixed_forms()?;
         let (names, values) =
             (self.expression_attribute_names.take(), self.expression_attribute_values.take());
         ensure!(
@@ -232,6 +228,17 @@ impl Parameters {
             "ExpressionAttributeValues must not be empty"
         );
         Ok(Placeholders::new(names.unwrap_or_default(), values.unwrap_or_default()))
+    }
+
+    /// Refuses expressions beside legacy parameters. `KeyConditions` only excludes its own expression: filters and projections had
+    /// expressions before keys did.
+    fn refuse_mixed_forms(&self) -> Result<()> {
+        let has_key_expression = self.key_condition_expression.is_some();
+        let mut old = self.left().filter(|field| LEGACY.contains(field));
+        let old = old.find(|field| *field != "key_conditions" || has_key_expression);
+        let new = self.left().find(|field| field.ends_with("_expression"));
+        let Some((old, new)) = old.zip(new) else { return Ok(()) };
+        Err(invalid!("Can not use both expression and non-expression parameters in the same request: {} and {}", pascal_case(new), pascal_case(old)).into())
     }
 
     /// Refuses what was not taken or used. Returns the size of the values in the expressions.

@@ -25,6 +25,11 @@ pub(crate) fn without_nulls(mut object: Value) -> Value {
     object
 }
 
+/// A time as DynamoDB's JSON has it.
+pub(crate) fn seconds(time_ms: u64) -> f64 {
+    time_ms as f64 / 1000.0
+}
+
 /// A response whose member with the items is written without a copy.
 #[derive(Serialize)]
 pub(crate) struct Reply<T> {

@@ -4,10 +4,11 @@ use crate::authentication::authenticate;
 use crate::error::{Error, Result};
 use crate::limits::{BATCH_BYTES_MAX, DEFINITION_BYTES_MAX, ITEM_COPIES, PARSED_FACTOR};
 use crate::parameters::parse;
-use crate::{reads, settings, tables, transactions, writes};
+use crate::protection::{self, Protection};
+use crate::{account, cors, reads, settings, streams, tables, transactions, writes};
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use http::header::{CONNECTION, CONTENT_TYPE};
+use http::header::{CONNECTION, CONTENT_TYPE, HOST};
 use http::request::Parts;
 use http::{HeaderValue, Method, Request, Response, StatusCode};
 use http_body::Body as _;
@@ -23,7 +24,7 @@ use synod_items::{ensure, invalid};
 use synod_memory::{Pool, Reservation, WAIT_TIMEOUT};
 use synod_table_rules::Error as TableError;
 use synod_table_rules::limits::{PAGE_BYTES_MAX, TRANSACTION_BYTES_MAX};
-use synod_table_server::{ReadMemory, Tables};
+use synod_table_server::{ReadMemory, TableStreams, Tables};
 use tokio::time::timeout;
 use tonic::body::Body;
 
@@ -68,6 +69,17 @@ static OPERATIONS: &[Operation] = operations! {
     TagResource, None, settings::tag;
     UntagResource, None, settings::untag;
     ListTagsOfResource, None, settings::list_tags;
+    DescribeContinuousBackups, None, protection::describe_backups;
+    UpdateContinuousBackups, None, protection::update_backups;
+    DescribeLimits, None, account::describe_limits;
+    DescribeEndpoints, None, account::describe_endpoints;
+};
+
+static STREAM_OPERATIONS: &[Operation] = operations! {
+    ListStreams, None, streams::list;
+    DescribeStream, None, streams::describe;
+    GetShardIterator, None, streams::get_iterator;
+    GetRecords, Some(ITEM_COPIES * PAGE_BYTES_MAX), streams::get_records;
 };
 
 /// A request whose sender is known.
@@ -76,6 +88,9 @@ pub(crate) struct Call<'a> {
     pub(crate) memory: &'a ReadMemory,
     /// The region that the client believes in. It only appears in ARNs.
     pub(crate) region: String,
+    /// The address to which the client has sent the request.
+    pub(crate) host: Option<&'a str>,
+    pub(crate) protection: &'a Protection,
     user: Access,
     pub(crate) frontend: &'a Frontend,
     seen: &'a Seen,
@@ -102,6 +117,20 @@ impl Call<'_> {
         self.user.about(names.map(|it| format!("table={it}")).collect::<Vec<_>>().join(" "))
     }
 
+    pub(crate) fn streams(&self) -> synod_table_rules::Result<&dyn TableStreams> {
+        let streams = self.frontend.extensions.get::<Arc<dyn TableStreams>>();
+        Ok(&**streams.ok_or_else(|| invalid!("This node runs without the service for streams"))?)
+    }
+
+    /// Refuses a feature that members of an older release would not keep.
+    pub(crate) fn require_version_5(&self, feature: &str) -> synod_table_rules::Result<()> {
+        ensure!(
+            self.tables.as_node().cluster.has_version_5(),
+            "{feature} needs cluster version 5: run `synod cluster upgrade`"
+        );
+        Ok(())
+    }
+
     /// Runs a change of a table, and logs its outcome.
     pub(crate) async fn manage<T, F: Future<Output = synod_table_rules::Result<T>>>(
         &self,
@@ -119,6 +148,7 @@ impl Call<'_> {
 struct Service {
     frontend: Frontend,
     tables: Tables,
+    protection: Protection,
     counters: Arc<ProtocolCounters>,
     availability: Availability,
     last_id: AtomicU64,
@@ -134,7 +164,9 @@ pub fn http_service(
     let availability = frontend.as_node().environment().availability.clone();
     // A random start, so that the ids of requests differ between nodes.
     let last_id = AtomicU64::new(tables.as_node().cluster.draw());
-    let service = Arc::new(Service { frontend, tables, counters, availability, last_id });
+    let protection = frontend.extensions.get().cloned().unwrap_or_default();
+    let service =
+        Arc::new(Service { frontend, tables, protection, counters, availability, last_id });
     Services::new(tower::service_fn(move |request| {
         let service = Arc::clone(&service);
         async move { Ok(service.serve(request).await) }
@@ -144,6 +176,21 @@ pub fn http_service(
 impl Service {
     async fn serve(&self, request: Request<Body>) -> Response<Body> {
         let (parts, body) = request.into_parts();
+        let origin = cors::allowed_origin(&self.frontend.origins, &parts);
+        let mut response = match (&parts.method, &origin) {
+            (&Method::OPTIONS, Ok(Some(_))) => self.response(StatusCode::OK, Vec::new()),
+            (&Method::OPTIONS, Err(refusal)) => {
+                self.response(refusal.status(), refusal.clone().body())
+            }
+            _ => self.respond(&parts, body).await,
+        };
+        if let Ok(Some(origin)) = origin {
+            response.headers_mut().extend(cors::headers(origin, &parts));
+        }
+        response
+    }
+
+    async fn respond(&self, parts: &Parts, body: Body) -> Response<Body> {
         if parts.method == Method::GET && parts.uri == "/" {
             // Load balancers ask this of DynamoDB, too.
             return if self.is_leaving() {
@@ -152,16 +199,16 @@ impl Service {
                 self.response(StatusCode::OK, br#"{"healthy":true}"#.into())
             };
         }
-        let operation = operation_of(&parts);
+        let operation = operation_of(parts);
         let running = self.counters.begin(operation.as_ref().map_or("Unsupported", |it| it.name));
         let mut running = running.named(
             RequestId::of(&parts.headers),
             synod_frontend::grpc::address_of(&parts.extensions),
         );
         let (body, mut seen) = (running.receive(body), Seen::default());
-        let throttle = HttpThrottle::new(&self.frontend, &parts, &running);
+        let throttle = HttpThrottle::new(&self.frontend, parts, &running);
         let result = running
-            .measure(std::pin::pin!(self.run(&parts, operation, body, &seen, &throttle)))
+            .measure(std::pin::pin!(self.run(parts, operation, body, &seen, &throttle)))
             .await;
         throttle.report_to(&mut running);
         seen.user.get().inspect(|user| running.entry.set_user(user));
@@ -231,7 +278,16 @@ impl Service {
             Arc::new(ReadMemory::reserve(pool, PARSED_FACTOR * text.len(), read_bytes).await?);
         let reading = (read_bytes > 0).then(|| self.tables.with_memory(Arc::clone(&memory)));
         let tables = reading.as_ref().unwrap_or(&self.tables);
-        let call = Call { tables, memory: &memory, region, user, frontend: &self.frontend, seen };
+        let call = Call {
+            tables,
+            memory: &memory,
+            region,
+            host: host_of(parts),
+            protection: &self.protection,
+            user,
+            frontend: &self.frontend,
+            seen,
+        };
         (operation.run)(&call, &text).await
     }
 
@@ -253,19 +309,30 @@ async fn reserve(pool: &Pool, bytes: usize) -> Result<Reservation> {
     Ok(timeout(WAIT_TIMEOUT, pool.reserve(bytes)).await.map_err(|_| TableError::Overloaded)?)
 }
 
+fn host_of(parts: &Parts) -> Option<&str> {
+    match parts.headers.get(HOST) {
+        Some(host) => host.to_str().ok(),
+        None => parts.uri.authority().map(|authority| authority.as_str()),
+    }
+}
+
 fn operation_of(parts: &Parts) -> Result<&'static Operation> {
     let target = parts
         .headers
         .get("x-amz-target")
         .and_then(|it| it.to_str().ok())
         .filter(|_| parts.method == Method::POST);
-    let name = target.and_then(|it| it.strip_prefix("DynamoDB_20120810."));
-    OPERATIONS.iter().find(|it| Some(it.name) == name).ok_or_else(|| {
+    let (operations, name) = match target.and_then(|it| it.split_once('.')) {
+        Some(("DynamoDB_20120810", name)) => (OPERATIONS, Some(name)),
+        Some(("DynamoDBStreams_20120810", name)) => (STREAM_OPERATIONS, Some(name)),
+        _ => (OPERATIONS, None),
+    };
+    operations.iter().find(|it| Some(it.name) == name).ok_or_else(|| {
         let text = match name.or(target) {
             None => "This port serves DynamoDB's API: a request is a POST with an X-Amz-Target header".to_owned(),
             Some(name) if name.contains("Execute") => format!("{name} is not supported: Synod has no PartiQL. Use the operations on items, or `synod sql`"),
-            Some(name) if name.contains("Stream") => format!("{name} is not supported: use a change feed, see `synod topic create --help`"),
-            Some(name) if name.contains("Backup") => format!("{name} is not supported: use `synod backup`"),
+            Some(name) if name.contains("Kinesis") => format!("{name} is not supported: use a change feed, see `synod topic create --help`"),
+            Some(name) if name.contains("Backup") || name.contains("Restore") => format!("{name} is not supported: use `synod backup`"),
             Some(name) => format!("{name} is not supported by Synod"),
         };
         Error::new("UnknownOperationException", text)

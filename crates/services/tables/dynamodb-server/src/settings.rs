@@ -3,12 +3,14 @@
 use crate::error::Result;
 use crate::limits::{TAG_CHARS_MAX, TAGS_MAX};
 use crate::parameters::TableName;
+use crate::protection::Encryption;
 use crate::service::Call;
 use crate::tables::{Named, check_attribute};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
+use synod_access::Access;
 use synod_items::{Invalid, Scalar, ensure};
 use synod_table_rules::{Attribute, Entry, IndexKind, KeySchema, Table};
 
@@ -87,6 +89,12 @@ pub(crate) struct Settings {
     pub(crate) class: Option<TableClass>,
     pub(crate) is_protected: bool,
     tags: BTreeMap<String, String>,
+    /// Needs cluster version 5.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) encryption: Option<Encryption>,
+    /// The period of point-in-time recovery. Needs cluster version 5.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) recovery_days: Option<u64>,
 }
 
 impl Settings {
@@ -121,11 +129,21 @@ pub(crate) async fn alter(
     TableName(name): &TableName,
     change: &Change<'_>,
 ) -> Result<Entry> {
+    call.manage(name, |user| async move { alter_as(call, &user, name, change).await }).await
+}
+
+/// Like [`alter`], within [`Call::manage`].
+pub(crate) async fn alter_as(
+    call: &Call<'_>,
+    user: &Access,
+    name: &str,
+    change: &Change<'_>,
+) -> synod_table_rules::Result<Entry> {
     let change = |entry: &mut Entry| {
         let mut settings = Settings::of(entry);
         change(&mut entry.table, &mut settings).map(|()| entry.settings = settings.encode())
     };
-    call.manage(name, |user| async move { call.tables.alter(&user, name, &change).await }).await
+    call.tables.alter(user, name, &change).await
 }
 
 pub(crate) async fn entry(call: &Call<'_>, TableName(name): &TableName) -> Result<Entry> {

@@ -4,16 +4,19 @@ use crate::description::description;
 use crate::error::Result;
 use crate::limits::LISTED_MAX;
 use crate::parameters::{TableName, unsupported};
+use crate::protection::EncryptionSpecification;
 use crate::reply::without_nulls;
 use crate::service::Call;
-use crate::settings::{BillingMode, Settings, TableClass, Tag, Units, alter, entry};
+use crate::settings::{BillingMode, Settings, TableClass, Tag, Units, alter_as, entry};
+use crate::streams::specification::{self, Specification};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
+use synod_access::Access;
 use synod_items::{Invalid, Scalar, ensure, invalid};
 use synod_table_rules::limits::NAME_BYTES_MAX;
 use synod_table_rules::{
-    Attribute, Entry, Error as TableError, IndexKind, KeySchema, Survey, Table, check_name,
+    Attribute, Entry, Error as TableError, IndexKind, KeySchema, Stream, Survey, Table, check_name,
 };
 
 type Checked<T = ()> = synod_table_rules::Result<T>;
@@ -35,9 +38,9 @@ pub(crate) struct Definition {
     table_class: Option<TableClass>,
     deletion_protection_enabled: Option<bool>,
     tags: Option<Vec<Tag>>,
-    stream_specification: Option<Value>,
+    stream_specification: Option<Specification>,
     #[serde(rename = "SSESpecification")]
-    encryption: Option<Value>,
+    encryption: Option<EncryptionSpecification>,
 }
 
 #[derive(Deserialize)]
@@ -178,15 +181,11 @@ impl Definition {
         }
     }
 
-    fn apply(&self, table: &mut Table, settings: &mut Settings) -> Checked {
-        ensure!(
-            self.stream_specification.iter().all(|it| it["StreamEnabled"] == false),
-            "StreamSpecification is not supported: use a change feed, see `synod topic create --help`"
-        );
-        ensure!(
-            self.encryption.iter().all(|it| it["Enabled"] != true),
-            "SSESpecification is not supported: encrypt the disks of the members"
-        );
+    /// Makes all changes but that of the stream.
+    fn apply(&self, call: &Call<'_>, table: &mut Table, settings: &mut Settings) -> Checked {
+        if let Some(encryption) = &self.encryption {
+            settings.encryption = encryption.accept(call)?;
+        }
         let names: BTreeSet<_> = self.attributes().map(|it| it.name).collect();
         ensure!(
             names.len() == self.attributes().count(),
@@ -227,6 +226,38 @@ impl Definition {
         }
         Ok(())
     }
+
+    async fn create(
+        &self,
+        call: &Call<'_>,
+        user: Access,
+        table: &Table,
+        settings: &Settings,
+    ) -> Checked<(Entry, Option<Stream>)> {
+        let settings = settings.encode();
+        let view = self.stream_specification.as_ref().map_or(Ok(None), |it| it.view(call))?;
+        let Some(view) = view else {
+            return Ok((call.tables.create(&user, table, &settings).await?, None));
+        };
+        let creating =
+            call.tables.create_with_stream(&user, (table, &settings), call.streams()?, view);
+        let (entry, stream) = creating.await?;
+        Ok((entry, Some(stream)))
+    }
+
+    async fn update(&self, call: &Call<'_>, user: Access) -> Checked<Entry> {
+        let name = &self.table_name.0;
+        let change = |table: &mut Table, settings: &mut Settings| self.apply(call, table, settings);
+        let Some(stream) = &self.stream_specification else {
+            return alter_as(call, &user, name, &change).await;
+        };
+        // An empty change checks the right to manage the table.
+        let before = call.tables.alter(&user, name, &|_| Ok(())).await?;
+        stream.check(call, &before.table).await?;
+        let changed = alter_as(call, &user, name, &change).await?;
+        stream.apply(call, &changed.table).await?;
+        call.tables.describe(&user, name).await
+    }
 }
 
 pub(crate) async fn create(call: &Call<'_>, request: Definition) -> Result<Value> {
@@ -240,7 +271,7 @@ pub(crate) async fn create(call: &Call<'_>, request: Definition) -> Result<Value
         Settings::default(),
     );
     settings.billing_mode = BillingMode::Provisioned;
-    request.apply(&mut table, &mut settings)?;
+    request.apply(call, &mut table, &mut settings)?;
     for attribute in request.attributes() {
         ensure!(
             table.attributes().contains(&attribute),
@@ -248,12 +279,10 @@ pub(crate) async fn create(call: &Call<'_>, request: Definition) -> Result<Value
             attribute.name
         );
     }
-    let entry = call
-        .manage(&request.table_name.0, |user| async move {
-            call.tables.create(&user, &table, &settings.encode()).await
-        })
-        .await?;
-    Ok(json!({ "TableDescription": description(call, &entry, &Survey::default(), "ACTIVE") }))
+    let (entry, stream) =
+        call.manage(&table.name, |user| request.create(call, user, &table, &settings)).await?;
+    let described = description(call, &entry, stream.as_ref(), &Survey::default(), "ACTIVE");
+    Ok(json!({ "TableDescription": described }))
 }
 
 pub(crate) async fn update(
@@ -268,8 +297,7 @@ pub(crate) async fn update(
         given.keys().any(|it| !matches!(&**it, "TableName" | "AttributeDefinitions")),
         "At least one change is required, such as GlobalSecondaryIndexUpdates or BillingMode"
     );
-    let entry =
-        alter(call, &request.table_name, &|table, settings| request.apply(table, settings)).await?;
+    let entry = call.manage(&request.table_name.0, |user| request.update(call, user)).await?;
     Ok(json!({ "TableDescription": measured(call, &entry).await? }))
 }
 
@@ -280,12 +308,9 @@ pub(crate) struct Named {
 }
 
 async fn measured(call: &Call<'_>, entry: &Entry) -> Result<Value> {
-    Ok(description(
-        call,
-        entry,
-        &Survey::take(call.tables.as_node(), Some(&entry.table)).await?,
-        "ACTIVE",
-    ))
+    let stream = specification::latest(call, &entry.table).await?;
+    let survey = Survey::take(call.tables.as_node(), Some(&entry.table)).await?;
+    Ok(description(call, entry, stream.as_ref(), &survey, "ACTIVE"))
 }
 
 pub(crate) async fn describe(call: &Call<'_>, request: Named) -> Result<Value> {
@@ -303,7 +328,8 @@ pub(crate) async fn delete(call: &Call<'_>, request: Named) -> Result<Value> {
     let entry = call
         .manage(name, |user| async move { call.tables.delete(&user, name, check).await })
         .await?;
-    Ok(json!({ "TableDescription": description(call, &entry, &Survey::default(), "DELETING") }))
+    let described = description(call, &entry, None, &Survey::default(), "DELETING");
+    Ok(json!({ "TableDescription": described }))
 }
 
 #[derive(Deserialize)]

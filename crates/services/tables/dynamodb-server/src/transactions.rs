@@ -9,6 +9,7 @@ use crate::limits::TOKEN_CHARS_MAX;
 use crate::parameters::{CollectionMetrics, Few, Parameters, required, unsupported};
 use crate::reply::{Detail, Reply, decode, without_nulls, write_units};
 use crate::service::Call;
+use crate::texts;
 use crate::writes::{Kind, collection_metrics};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -131,7 +132,9 @@ pub(crate) fn error_of_transaction(error: TableError, items: usize) -> Error {
 fn cancellation_reason(reason: Option<Reason>, message: &str) -> Value {
     match reason {
         None => json!({ "Code": "None" }),
-        Some(Reason::Invalid(text)) => json!({ "Code": "ValidationError", "Message": text }),
+        Some(Reason::Invalid(text)) => {
+            json!({ "Code": "ValidationError", "Message": texts::of_invalid_update(&text) })
+        }
         Some(Reason::ConditionFailed(item)) => without_nulls(json!({
             "Code": "ConditionalCheckFailed",
             "Message": message,

@@ -9,6 +9,7 @@ use crate::parameters::{
 };
 use crate::reply::{Detail, Reply, decode, push, write_units};
 use crate::service::Call;
+use crate::texts;
 use futures::future::join_all;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -98,7 +99,9 @@ async fn single(call: &Call<'_>, mut request: Parameters, kind: Kind) -> Result<
     let written = match written {
         Err(TableError::Cancelled(mut reasons)) => {
             let item = match reasons.pop().flatten() {
-                Some(Reason::Invalid(text)) => return Err(Invalid(text).into()),
+                Some(Reason::Invalid(text)) => {
+                    return Err(Invalid(texts::of_invalid_update(&text).to_owned()).into());
+                }
                 Some(Reason::ConditionFailed(item)) if returns_on_failure => decode(item)?,
                 _ => None,
             };

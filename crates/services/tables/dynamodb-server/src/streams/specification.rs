@@ -1,0 +1,70 @@
+//! The part of streams in the operations on tables.
+
+use super::names::StreamName;
+use crate::service::Call;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use synod_items::{ensure, invalid};
+use synod_table_rules::{Error, Result, Stream, StreamView, Table};
+
+/// `StreamSpecification`.
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase", deny_unknown_fields)]
+pub(crate) struct Specification {
+    stream_enabled: bool,
+    stream_view_type: Option<String>,
+}
+
+impl Specification {
+    /// The view of the stream to enable; `None` for no stream.
+    pub(crate) fn view(&self, call: &Call<'_>) -> Result<Option<StreamView>> {
+        if !self.stream_enabled {
+            return Ok(None);
+        }
+        let view = self.stream_view_type.as_deref().and_then(StreamView::named);
+        let view = view.ok_or_else(|| {
+            invalid!("An enabled StreamSpecification needs the StreamViewType KEYS_ONLY, NEW_IMAGE, OLD_IMAGE or NEW_AND_OLD_IMAGES")
+        })?;
+        call.require_version_5("StreamSpecification")?;
+        Ok(Some(view))
+    }
+
+    /// Refuses what [`Specification::apply`] would, so that the other changes of the request are not made either.
+    pub(crate) async fn check(&self, call: &Call<'_>, table: &Table) -> Result<()> {
+        if self.view(call)?.is_some() {
+            let has_stream = latest(call, table).await?.is_some_and(|stream| stream.is_enabled);
+            ensure!(!has_stream, "{}", Error::stream_exists(&table.name));
+        }
+        Ok(())
+    }
+
+    /// The caller has checked the right to manage the table.
+    pub(crate) async fn apply(&self, call: &Call<'_>, table: &Table) -> Result<()> {
+        match self.view(call)? {
+            Some(view) => call.streams()?.enable(table, view).await.map(drop),
+            None if table.is_followed => call.streams()?.disable(table).await,
+            None => Ok(()),
+        }
+    }
+}
+
+/// The newest stream of a table, which may be disabled.
+pub(crate) async fn latest(call: &Call<'_>, table: &Table) -> Result<Option<Stream>> {
+    if !table.is_followed {
+        return Ok(None);
+    }
+    let all = call.streams()?.list().await?;
+    let own = all.into_iter().filter(|stream| stream.table_id == table.id);
+    Ok(own.max_by_key(|stream| stream.number))
+}
+
+/// Adds the newest stream to the description of its table.
+pub(crate) fn describe(described: &mut Value, stream: &Stream, region: &str) {
+    let name = StreamName::of(stream);
+    described["LatestStreamArn"] = name.arn(region).into();
+    described["LatestStreamLabel"] = name.label.into();
+    if stream.is_enabled {
+        described["StreamSpecification"] =
+            json!({ "StreamEnabled": true, "StreamViewType": stream.view.name() });
+    }
+}
