@@ -19,6 +19,7 @@ extern crate synod_cli;
 #[macro_use]
 mod send;
 
+mod apply;
 mod auth;
 mod broadcast;
 pub mod ca;
@@ -114,6 +115,9 @@ pub enum Command {
     /// Give teams key spaces of their own, each on its port
     #[command(subcommand)]
     Keyspace(keyspace::Keyspace),
+    /// Create the buckets, topics, feeds, tables and users that a file declares
+    #[command(after_help = apply::HELP)]
+    Apply(apply::Apply),
     /// Store and read files, and check that they have all their copies
     #[command(subcommand)]
     Files(Files),
@@ -216,6 +220,7 @@ async fn dispatch(
         Command::Cluster(command) => command.run(&cluster, global, local).await,
         Command::Config(command) => command.run(&cluster).await,
         Command::Keyspace(command) => command.run(&cluster, global).await,
+        Command::Apply(command) => command.run(&cluster).await,
         Command::Disk(command) => command.run(&cluster, global.output).await,
         Command::Files(command) => command.run(&cluster, global.output).await,
         Command::Produce(command) => command.run(&cluster, global).await,

@@ -2,6 +2,7 @@
 
 use futures::future::BoxFuture;
 use synod_access::AccessControl;
+use synod_apply::Applier;
 use synod_etcd_server::LockPort;
 use synod_files_server::Files;
 use synod_frontend::{ClientPort, Frontend, ShutdownSignal};
@@ -49,6 +50,8 @@ fn add_calls(
     let routes = synod_admin_server::add_calls(routes, base, locks, extensions);
     let participants = extensions.get().cloned().unwrap_or_default();
     let routes = synod_commit_server::add_calls(routes, base, participants);
+    let applier = Applier::new(base.access_control(), extensions);
+    let routes = synod_apply::add_calls(routes, base, applier);
     match extensions.get::<RunningServices>() {
         Some(services) => services.add_calls(routes, base),
         None => add_calls_without_services(routes, base, extensions.get().cloned()),

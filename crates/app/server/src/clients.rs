@@ -1,6 +1,7 @@
 //! Serves the clients of a node that has started, until it stops.
 
 use crate::advertised::kafka_listeners;
+use crate::apply::Applying;
 use crate::builtin_ca::{self, BuiltinCa};
 use crate::compute::ComputeEngine;
 use crate::exit::Failed;
@@ -23,6 +24,7 @@ use synod_cli::signals::StopRequests;
 use synod_commit_server::Participants;
 use synod_compute_service::JobsMonitor;
 use synod_consensus::GroupId;
+use synod_declaration::Declaration;
 use synod_files_server::Files;
 use synod_frontend::{ClientPort, DescriptorLimit, Frontend, Metrics, Opened, Origins, Site};
 use synod_node::{NodeHandle, StopReason};
@@ -75,6 +77,8 @@ pub(crate) struct ClientPorts {
     pub(crate) sagas: SagasOptions,
     /// If it is set, the cluster's own clients wait until it has an administrator.
     pub(crate) root_password: Option<RootPassword>,
+    /// If it is set, they also wait until it is applied.
+    pub(crate) declaration: Option<Declaration>,
     /// For the line that tells that the node is ready.
     pub(crate) client_urls: Vec<String>,
     pub(crate) peer_urls: Vec<String>,
@@ -160,22 +164,24 @@ pub(crate) async fn serve_clients(
     let directory = plan.data_directory.clone();
     tasks.spawn(follow_settings::follow(meta.clone(), directory, plan.applied.clone()));
     frontend.extensions.insert(restarter(plan, meta));
+    let mut applying = Applying::new(ports.declaration, &frontend);
     for port in ports.metrics {
         let frontend = Frontend { closing: never_closing.clone().into(), ..frontend.clone() };
         probes.spawn(never_fails(synod_etcd_server::pages(frontend, &plan.limits).serve(port)));
     }
-    let secured = async {
+    let prepared = async {
         let (cost, audit) = (plan.logins.hash_cost, frontend.access_control.audit());
         builtin_ca::secure(plan, node, audit).await?;
-        let Some(password) = ports.root_password else { return Ok(()) };
-        root_password::secure(node, &password, cost, audit).await?;
-        tasks.spawn(root_password::warn_if_unused(node.clone(), password));
-        Ok(())
+        if let Some(password) = ports.root_password {
+            root_password::secure(node, &password, cost, audit).await?;
+            tasks.spawn(root_password::warn_if_unused(node.clone(), password));
+        }
+        applying.before_clients().await
     };
     let early_end = tokio::select! {
         biased;
         reason = next_stop(node, requests, &mut servers, &mut probes) => Some(reason),
-        secured = secured => secured.map(|()| None)?,
+        prepared = prepared => prepared.map(|()| None)?,
     };
     let reason = match early_end {
         Some(reason) => reason,
@@ -190,8 +196,13 @@ pub(crate) async fn serve_clients(
                 let served = serve(frontend.clone());
                 servers.spawn(async { served.await.map_err(|failure| failure.to_string()) });
             }
-            tasks.spawn(announce_ready(node.clone(), ports.client_urls, ports.peer_urls));
+            let announcing = async {
+                applying.finish().await?;
+                announce_ready(node.clone(), ports.client_urls, ports.peer_urls).await;
+                Ok(())
+            };
             tokio::select! {
+                Err(failed) = announcing => return Err(failed),
                 reason = next_stop(node, requests, &mut servers, &mut probes) => {
                     plan.restart.iter().for_each(Restart::cancel);
                     reason

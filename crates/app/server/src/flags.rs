@@ -130,7 +130,7 @@ pub struct StartFlags {
     #[arg(long, default_value_t = Policy::default(), value_name = "POLICY")]
     pub(crate) relay_policy: Policy,
 
-    /// Origins of web pages that may send requests to the client port; * allows all
+    /// Origins of web pages that may send requests to the client port and DynamoDB's; * allows all
     #[arg(long, value_delimiter = ',', value_name = "ORIGINS")]
     pub(crate) cors: Vec<String>,
 
@@ -266,6 +266,11 @@ pub struct StartFlags {
 
     #[command(flatten)]
     pub(crate) logins: LoginFlags,
+
+    /// File of `synod apply`, with buckets, topics, feeds, tables and users. The node applies it at
+    /// each start, and is ready only afterwards
+    #[arg(long = "apply", value_name = "FILE")]
+    pub(crate) declaration_file: Option<PathBuf>,
 
     /// Allow http:// URLs beyond loopback, without encryption or authentication: anyone who can
     /// connect can read and write all data

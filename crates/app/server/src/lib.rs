@@ -48,6 +48,7 @@ pub mod settings;
 
 // 4. The parts of a node, each started by the plan.
 mod advertised;
+mod apply;
 mod bound;
 mod builtin_ca;
 mod compute;
@@ -136,6 +137,7 @@ fn check(plan: &Plan) -> ExitCode {
 fn check_files(plan: &Plan) -> Result<(), exit::Failed> {
     directory::check_owner(&plan.data_directory, &plan.name).map_err(exit::Failed::cannot_start)?;
     plan.files.master_keys(&plan.data_directory)?;
+    apply::read(plan.declaration_file.as_deref())?;
     plan.sagas.check_tls().map_err(exit::Failed::cannot_start)?;
     port_tls::PortTls::load(plan).map(drop)
 }

@@ -91,6 +91,8 @@ pub struct Plan {
     pub(crate) limits: Limits,
     pub(crate) logins: LoginOptions,
     pub(crate) root_password_file: Option<PathBuf>,
+    /// The file of `--apply`.
+    pub(crate) declaration_file: Option<PathBuf>,
     pub(crate) journal: Option<PathBuf>,
     pub(crate) exit_with_stdin: bool,
     pub(crate) service_name: Option<String>,
@@ -258,6 +260,7 @@ impl Plan {
             limits: limits(&flags, timing),
             logins,
             root_password_file: flags.logins.root_password_file,
+            declaration_file: flags.declaration_file,
             journal: flags.journal,
             exit_with_stdin: flags.exit_with_stdin,
             service_name: flags.service_name,

@@ -14,7 +14,7 @@ use crate::plan::Plan;
 use crate::port_tls::PortTls;
 use crate::restart::Restart;
 use crate::threads::ServiceThreads;
-use crate::{advertised, audit, exit, root_password};
+use crate::{advertised, apply, audit, exit, root_password};
 use futures::FutureExt;
 use std::net::TcpListener;
 use std::sync::Arc;
@@ -113,6 +113,7 @@ fn open_ports(
         }
         password => password,
     };
+    let declaration = apply::read(plan.declaration_file.as_deref())?;
     let client = Bound::bind_all("listen-client-urls", &plan.listen_client)?;
     let peer = Bound::bind_all("listen-peer-urls", &plan.listen_peer)?;
     let http = Bound::bind_all("listen-client-http-urls", &plan.listen_client_http)?;
@@ -155,6 +156,7 @@ fn open_ports(
         anonymous_tls: tls.anonymous,
         descriptors,
         root_password,
+        declaration,
         client_urls,
         peer_urls: peer.urls,
     };

@@ -8,7 +8,7 @@ const GROUPS: [(&str, &[&str]); 10] = [
     ("Keys and locks", &["get", "put", "del", "watch", "txn", "lease", "lock", "elect"]),
     (
         "Files, topics and tables",
-        &["files", "produce", "consume", "topic", "consumer-group", "table"],
+        &["files", "produce", "consume", "topic", "consumer-group", "table", "apply"],
     ),
     ("Run nodes", &["dev", "init", "join", "start", "etcd"]),
     (

@@ -1,10 +1,11 @@
-//! Files that people type: certificates and keys, etcd's configuration, workloads.
+//! Files that people type: certificates and keys, etcd's configuration, declarations, workloads.
 
 use crate::Target;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use synod_access::JwtKey;
 use synod_cli::{duration, settings_file, url};
+use synod_declaration::Declaration;
 use synod_server::etcd::config_file;
 use synod_text::{decode, decode_lossy, saved_forms};
 use synod_tls::{Certificate, pem};
@@ -45,14 +46,15 @@ pub(crate) const PEM: Target = Target {
     is_slow: false,
 };
 
-/// etcd's configuration file in any encoding, and its values as URLs and durations.
+/// etcd's configuration file in any encoding, and its values as URLs and durations. Also Synod's own files in TOML.
 pub(crate) const CONFIGURATION: Target = Target {
     name: "configuration",
     run: |input| {
         let text = decode_lossy(input);
         assert!(!text.contains('\r') && decode(input).ok().is_none_or(|strict| strict == text));
         let is_toml = settings_file::parse("synod.toml".as_ref(), &text, &["name", "cors"]).is_ok();
-        let Ok(flags) = config_file::read(&text) else { return is_toml };
+        let declaration = Declaration::with_secrets(String::new(), text.clone(), [].into());
+        let Ok(flags) = config_file::read(&text) else { return is_toml || declaration.is_ok() };
         for (name, value) in flags {
             let _ = (url::HostPort::parse(&name, &value), duration::parse_duration(&value));
         }
@@ -65,7 +67,9 @@ pub(crate) const CONFIGURATION: Target = Target {
         let json = r#"{"name": "a", "max-txn-ops": 1, "log-outputs": ["stderr"]}"#;
         let toml = "# é\nname = 'a'\ncors = [\"b\", 1, true]\n";
         let saved = saved_forms(yaml).into_iter().step_by(5);
-        saved.chain([yaml, json, toml].map(Vec::from)).collect()
+        let declaration = "[[topic]]\nname = 'a'\nconfig = { retention.ms = 1 }\n[[user]]\nname = 'a'\n\
+                           password = 'b'\nrights = [{ allow = 'read', topic = 'a' }]\n";
+        saved.chain([yaml, json, toml, declaration].map(Vec::from)).collect()
     },
     is_slow: false,
 };

@@ -65,6 +65,8 @@ struct Shared {
     log_bytes: Recent<u64>,
     /// Whether a readiness probe has found this member complete.
     was_complete: AtomicBool,
+    /// See [`Monitor::set_applying`].
+    is_applying: AtomicBool,
     traffic: Recent<pb::TrafficResponse>,
     slow_requests: Recent<pb::SlowRequestsResponse>,
     /// Without and with a look at the past.
@@ -143,6 +145,7 @@ impl Monitor {
             own_gaps: Recent::shared_for(REPORTS_SHARED_FOR),
             log_bytes: Recent::shared_for(LOG_SIZE_SHARED_FOR),
             was_complete: AtomicBool::new(false),
+            is_applying: AtomicBool::new(false),
             traffic: Recent::shared_for(TRAFFIC_SHARED_FOR),
             slow_requests: Recent::shared_for(REPORTS_SHARED_FOR),
             latest: Default::default(),

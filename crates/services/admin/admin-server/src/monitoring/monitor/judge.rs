@@ -1,16 +1,26 @@
 //! Gives the readiness probe and the removal of members their verdict.
 
-use super::{Asking, Shared};
+use super::{Asking, Monitor, Shared};
 use crate::monitoring::own_problems::expired_for_clients;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use synod_access::{CallFuture, Failure, Judge};
 use synod_consensus::{GroupId, StoreId};
 
+impl Monitor {
+    /// Notes whether the node has yet to apply its file. The readiness probe fails meanwhile.
+    pub fn set_applying(&self, is_applying: bool) {
+        self.0.is_applying.store(is_applying, Ordering::Relaxed);
+    }
+}
+
 impl Judge for Shared {
     /// A member stays ready: a change of rows would otherwise take all members out of their load balancer at once.
     fn incompleteness(self: Arc<Self>) -> CallFuture<Option<String>> {
         Box::pin(async move {
+            if self.is_applying.load(Ordering::Relaxed) {
+                return Ok(Some("the file of --apply is not applied yet".to_owned()));
+            }
             if self.was_complete.load(Ordering::Relaxed) {
                 return Ok(None);
             }
