@@ -6,6 +6,7 @@
 
 mod cluster;
 mod directory;
+mod kafka;
 pub(crate) mod nodes;
 pub(crate) mod s3;
 mod settings;
@@ -61,9 +62,30 @@ pub struct DevFlags {
     #[arg(long)]
     auto_tls: bool,
 
+    /// File of `synod apply`, with buckets, topics, feeds, tables and users. The cluster is ready once it is applied
+    #[arg(long, value_name = "FILE")]
+    apply: Option<PathBuf>,
+
+    /// Origins of web pages that may send requests to the client ports and DynamoDB's; * allows all
+    #[arg(long, value_delimiter = ',', value_name = "ORIGINS")]
+    cors: Vec<String>,
+
+    #[command(flatten)]
+    kafka: kafka::KafkaListeners,
+
     /// Lowest level of the nodes' log lines to show: debug, info, warn or error
     #[arg(long, default_value = "warn", value_name = "LEVEL")]
     log_level: String,
+}
+
+impl DevFlags {
+    /// The flags that every node gets as they are.
+    fn node_arguments(&self) -> Vec<String> {
+        let mut arguments = Vec::new();
+        arguments.extend(self.apply.iter().map(|file| format!("--apply={}", file.display())));
+        arguments.extend(self.cors.iter().map(|origin| format!("--cors={origin}")));
+        arguments
+    }
 }
 
 /// The error that ended a development cluster, with its exit code.

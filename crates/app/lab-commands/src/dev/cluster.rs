@@ -16,6 +16,7 @@ use synod_cli::output::Format;
 use synod_cli::signals::StopRequests;
 use synod_cli::tls::TlsFlags;
 use synod_client_commands::member::managed;
+use synod_declaration::Declaration;
 use synod_server::has_cluster;
 use synod_tls::Identity;
 use tokio::sync::mpsc;
@@ -38,7 +39,7 @@ const QUEUED_EVENTS_MAX: usize = 256;
 struct Cluster {
     directory: Directory,
     identity: Option<Identity>,
-    log_level: String,
+    flags: DevFlags,
     /// Adds members, if the cluster has users.
     user: UserFlags,
     /// Whether nodes without data join the cluster, instead of founding it.
@@ -59,13 +60,18 @@ pub(super) async fn run(flags: DevFlags, user: UserFlags) -> Result<(), Failed> 
     let mut requests = StopRequests::listen(false)
         .map_err(|error| Failed::new(Exit::Other, format!("signals: {error}")))?;
     let begun = Instant::now();
+    // Before --fresh deletes anything.
+    let declaration = flags.apply.as_deref().map(Declaration::read).transpose();
+    let declaration =
+        declaration.map_err(|text| Failed::new(Exit::CannotStart, format!("--apply: {text}")))?;
     let directory = Directory::open(&flags)?;
     let mut plans = plan(&directory.root, directory.settings.nodes(), flags.base_port)?;
     let mut new = plan(&directory.root, directory.new_nodes(), flags.base_port)?;
     check_ports(plans.iter().chain(&new))?;
     avoid_taken_ports(plans.iter_mut().chain(&mut new));
+    plans.iter_mut().chain(&mut new).for_each(|plan| flags.kafka.replace_default_port(plan));
     let identity = flags.auto_tls.then(|| tls::ensure_certificate(&directory.root)).transpose()?;
-    let mut cluster = Cluster::start(directory, plans, identity, flags.log_level, user)?;
+    let mut cluster = Cluster::start(directory, plans, identity, flags, user)?;
     let up = tokio::select! {
         up = cluster.come_up(new) => up,
         () = requests.next() => {
@@ -77,7 +83,7 @@ pub(super) async fn run(flags: DevFlags, user: UserFlags) -> Result<(), Failed> 
         cluster.stop().await;
         return Err(failed);
     }
-    print!("{}", cluster.welcome(begun.elapsed()));
+    print!("{}", cluster.welcome(begun.elapsed(), declaration.as_ref()));
     let ended = tokio::select! {
         failed = cluster.watch() => Err(failed),
         () = requests.next() => Ok(()),
@@ -110,14 +116,14 @@ impl Cluster {
         directory: Directory,
         plans: Vec<NodePlan>,
         identity: Option<Identity>,
-        log_level: String,
+        flags: DevFlags,
         user: UserFlags,
     ) -> Result<Self, Failed> {
         let (sender, events) = mpsc::channel(QUEUED_EVENTS_MAX);
         let mut cluster = Self {
             directory,
             identity,
-            log_level,
+            flags,
             user,
             is_founded: plans.iter().any(|plan| has_cluster(&plan.data)),
             plans,
@@ -140,11 +146,14 @@ impl Cluster {
     }
 
     fn start_with(&mut self, index: usize, mut arguments: Vec<String>) -> Result<(), Failed> {
+        arguments.extend(self.flags.kafka.arguments(self.plans[index].number));
         if let Some(identity) = &self.identity {
             arguments = tls::with_tls(&arguments, identity);
         }
+        arguments.extend(self.flags.node_arguments());
         self.restarts.push(format!("{} {}", program(), arguments.join(" ")));
-        let node = RunningNode::start(index, &arguments, &self.log_level, self.sender.clone())?;
+        let node =
+            RunningNode::start(index, &arguments, &self.flags.log_level, self.sender.clone())?;
         self.nodes.push(node);
         Ok(())
     }
@@ -256,9 +265,13 @@ impl Cluster {
         running.map(|(plan, _)| plan).collect()
     }
 
-    fn welcome(&self, took: Duration) -> String {
+    fn welcome(&self, took: Duration, declaration: Option<&Declaration>) -> String {
         let plans = self.running_plans();
-        text::welcome(&self.directory, &plans, self.identity.as_ref(), took, &program())
+        let mut welcome =
+            text::welcome(&self.directory, &plans, self.identity.as_ref(), took, &program());
+        welcome += &self.flags.kafka.welcome(&plans);
+        welcome.extend(declaration.map(text::applied));
+        welcome
     }
 
     /// Prints what happens, until no node is left.

@@ -6,6 +6,7 @@ use std::fmt::Write;
 use std::path::Path;
 use std::process::ExitStatus;
 use std::time::Duration;
+use synod_declaration::Declaration;
 use synod_s3_server::REGION;
 use synod_text::quote;
 use synod_tls::Identity;
@@ -49,7 +50,8 @@ pub(super) fn welcome(
     if let Some(port) = plans.iter().find_map(|plan| plan.dynamodb_port) {
         let url = shown(format!("http://127.0.0.1:{port}"));
         out.push_str(&format!(
-            "\nDynamoDB's clients use S3's access key, and AWS_ENDPOINT_URL_DYNAMODB={url}\n"
+            "\nDynamoDB's clients use S3's access key, and AWS_ENDPOINT_URL_DYNAMODB={url}\n\
+             \x20 For its streams, add AWS_ENDPOINT_URL_DYNAMODB_STREAMS={url}\n"
         ));
     }
     if let Some(port) = plans.iter().find_map(|plan| plan.postgres_port) {
@@ -59,6 +61,17 @@ pub(super) fn welcome(
     }
     out.push_str(&commands(plans, identity, program));
     out
+}
+
+/// Follows the welcome, whose commands and access key assume a cluster without users.
+pub(super) fn applied(declaration: &Declaration) -> String {
+    let logins = match declaration.resources.enables_authentication() {
+        true => {
+            " It enables authentication: clients need its users and access keys, and commands --user."
+        }
+        false => "",
+    };
+    format!("\n{} is applied.{logins}\n", declaration.path)
 }
 
 /// Where clients of ZooKeeper connect.
