@@ -1,10 +1,10 @@
-//! The subscriptions and assignments that Kafka's consumers write for each other.
+//! The subscriptions and assignments that Kafka's consumers write for each other, and their patterns.
 
 use crate::Target;
 use bytes::Bytes;
-use synod_kafka_rules::groups::{Member, Record};
+use synod_kafka_rules::groups::{Member, Pattern, Record};
 
-/// Both begin alike, so an input is read as either.
+/// An input is read as each of them.
 pub(crate) const MEMBERS: Target = Target {
     name: "kafka_members",
     run: |input| {
@@ -14,12 +14,18 @@ pub(crate) const MEMBERS: Target = Target {
         assert!(4 * partitions <= input.len(), "a count makes up no partitions");
         let mut record = Record::default();
         (record.header.protocol_type, record.members) = ("consumer".into(), vec![member]);
-        record.subscribed_topics().is_some()
+        let pattern = Pattern::new(&String::from_utf8_lossy(input));
+        let selected = pattern.and_then(|pattern| pattern.select(["a.b-1"].into_iter()));
+        record.subscribed_topics().is_some() || selected.is_ok()
     },
     seeds: || {
         let subscription = b"\0\x01\0\0\0\x02\0\x01a\0\x02bc\xff\xff\xff\xff";
         let assignment = b"\0\0\0\0\0\x01\0\x01t\0\0\0\x02\0\0\0\x04\0\0\0\x07";
-        vec![subscription.to_vec(), assignment.to_vec()]
+        vec![
+            subscription.to_vec(),
+            assignment.to_vec(),
+            br"(?i)^(a|\pL{2,3})\.[^[:digit:]x-z]+\b.*$".to_vec(),
+        ]
     },
     is_slow: false,
 };

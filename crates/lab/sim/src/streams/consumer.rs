@@ -116,6 +116,7 @@ impl Consumer {
             }
             Response::Code(ErrorCode::NONE) | Response::Permit(_) => {}
             Response::Code(_) => self.coordinator = None,
+            Response::Heartbeat(_) | Response::Match(_) => unreachable!("it is a classic member"),
         }
     }
 }

@@ -56,6 +56,7 @@ impl GroupLog {
             State::Empty | State::CompletingRebalance => (record.header.generation, 0),
             State::Stable => (record.header.generation, 1),
             State::PreparingRebalance => (record.header.generation, 2),
+            State::Assigning | State::Reconciling => unreachable!("the group is a classic one"),
         };
         let continues = |member: &groups::Member| {
             old.members.iter().any(|it| {
@@ -101,6 +102,7 @@ impl GroupLog {
                 | ErrorCode::FENCED_INSTANCE_ID,
             ) => !self.has(&from.member, *generation),
             Response::Code(_) | Response::Left(_) | Response::Permit(_) => true,
+            Response::Heartbeat(_) | Response::Match(_) => false,
         };
         if is_right {
             return Ok(());

@@ -1,4 +1,4 @@
-//! Consumer groups: Kafka's classic protocol, with static members, and committed offsets.
+//! Consumer groups: Kafka's classic protocol and its consumer protocol (KIP-848), with static members, and committed offsets.
 //!
 //! One node runs the [`Coordinator`] of all groups. It keeps sessions and waiting requests in memory, and everything else in
 //! keys of the service group, which any node can [read](read). `docs/format/consumer-groups.md` describes the keys.
@@ -9,14 +9,22 @@
 //!   continues with the same ones, and never uses a generation twice.
 //! - A response that expels a member is sent only after the log has confirmed the claim, later than the request arrived.
 //! - Offsets are written only while the record that permitted them is unchanged: an expelled member cannot commit.
+//! - With the consumer protocol, the log has at most one holder of each partition. The next one gets it only after the last one
+//!   has reported that it has revoked it, or was removed.
 
+mod assignors;
 mod coordinator;
 mod group;
+mod heartbeat;
 mod join;
 pub(crate) mod keys;
 mod limits;
+mod membership;
 mod messages;
+mod migration;
 mod offsets;
+mod pattern;
+mod reconcile;
 mod record;
 mod restore;
 mod retention;
@@ -24,18 +32,24 @@ mod subscription;
 mod sweep;
 #[cfg(test)]
 mod tests;
+mod timing;
 
+pub use assignors::Assignor;
 pub use coordinator::{Coordinator, Deposed, Effect};
+pub use heartbeat::{Heartbeat, Matched};
 pub use keys::{Unreadable, took_effect};
 pub use limits::{NAME_BYTES_MAX, OFFSET_METADATA_BYTES_MAX, is_valid_name};
+pub use membership::{Membership, Partitions, Subscription, by_topic};
 pub use messages::{Identity, Join, Request, Response, Ticket};
 pub use offsets::{
     Committed, Offset, Permit, delete_offsets, keep_offsets, last_commits_ms, offset, offsets,
     set_offsets,
 };
 pub(crate) use offsets::{advance, publish};
+pub use pattern::Pattern;
 pub use record::{Header, Member, Record, State, list, read};
 pub use restore::after_restore;
 pub use retention::OffsetRetention;
 pub use subscription::TopicPartitions;
 pub use sweep::Sweep;
+pub use timing::{GroupSetting, Timing};

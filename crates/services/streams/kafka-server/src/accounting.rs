@@ -21,6 +21,7 @@ pub(crate) fn asked(entry: &mut Entry, request: &Request) {
         }
         Request::Fetch(it) => it.topics.first().map(|it| topic(&it.topic)),
         Request::ListOffsets(it) => it.topics.first().map(|it| topic(&it.name)),
+        Request::DescribeProducers(it) => it.topics.first().map(|it| topic(&it.name)),
         Request::Metadata(it) => {
             it.topics.iter().flatten().find_map(|it| it.name.as_deref().map(topic))
         }
@@ -33,6 +34,7 @@ pub(crate) fn asked(entry: &mut Entry, request: &Request) {
         }
         Request::JoinGroup(it) => Some(Object::consumer_group(&it.group_id)),
         Request::Heartbeat(it) => Some(Object::consumer_group(&it.group_id)),
+        Request::ConsumerGroupHeartbeat(it) => Some(Object::consumer_group(&it.group_id)),
         Request::LeaveGroup(it) => Some(Object::consumer_group(&it.group_id)),
         Request::OffsetCommit(it) => Some(Object::consumer_group(&it.group_id)),
         _ => None,
@@ -98,6 +100,7 @@ fn error_of(code: ErrorCode) -> Option<RequestError> {
         ErrorCode::POLICY_VIOLATION | ErrorCode::GROUP_MAX_SIZE_REACHED => Cause::Limit,
         ErrorCode::PRODUCER_FENCED
         | ErrorCode::INVALID_PRODUCER_EPOCH
+        | ErrorCode::UNRELEASED_INSTANCE_ID
         | ErrorCode::FENCED_INSTANCE_ID => Cause::Conflict,
         ErrorCode::INVALID_TIMESTAMP => Cause::Clock,
         ErrorCode::UNSUPPORTED_VERSION | ErrorCode::UNSUPPORTED_COMPRESSION_TYPE => {

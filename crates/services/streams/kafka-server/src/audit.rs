@@ -3,6 +3,7 @@
 
 use crate::Call;
 use crate::admin::TOPIC;
+use crate::groups::GROUP_RESOURCE;
 use synod_access::AuditResult;
 use synod_kafka_wire::{ErrorCode, Request, Response};
 
@@ -50,8 +51,11 @@ pub(crate) async fn log(call: &Call, group: &str, response: &Response) {
 fn outcomes(group: &str, response: &Response) -> Vec<(String, ErrorCode)> {
     let topic = |name: &str| format!("topic={name:.249}");
     let consumer_group = |name: &str| format!("consumer_group={name:.249}");
-    let configured =
-        |kind, name: &str| if kind == TOPIC { topic(name) } else { "brokers".to_owned() };
+    let configured = |kind, name: &str| match kind {
+        TOPIC => topic(name),
+        GROUP_RESOURCE => consumer_group(name),
+        _ => "brokers".to_owned(),
+    };
     match response {
         Response::CreateTopics(it) => {
             it.topics.iter().map(|it| (topic(&it.name), it.error_code)).collect()

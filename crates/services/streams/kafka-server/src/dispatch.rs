@@ -2,8 +2,8 @@
 
 use crate::frames::invalid;
 use crate::{
-    Call, Streams, admin, fetch, find_coordinator, groups, list_offsets, metadata, produce,
-    refusals, transactions,
+    Call, Streams, admin, describe_producers, fetch, find_coordinator, groups, list_offsets,
+    metadata, produce, refusals, transactions,
 };
 use std::io;
 use synod_access::Access;
@@ -41,7 +41,9 @@ pub(crate) async fn dispatch(call: &Call, request: Request) -> io::Result<Respon
             | Request::DescribeLogDirs(_)
             | Request::ListGroups(_)
             | Request::DescribeGroups(_)
+            | Request::ConsumerGroupDescribe(_)
             | Request::OffsetFetch(_)
+            | Request::DescribeProducers(_)
             | Request::ListTransactions(_)
             | Request::DescribeTransactions(_)
     );
@@ -69,6 +71,9 @@ pub(crate) async fn dispatch(call: &Call, request: Request) -> io::Result<Respon
         Request::DescribeTransactions(request) => {
             transactions::describe(call, request).await.into()
         }
+        Request::DescribeProducers(request) => {
+            describe_producers::describe_producers(call, request).await.into()
+        }
         Request::CreateTopics(request) => admin::create_topics(call, request).await.into(),
         Request::DeleteTopics(request) => admin::delete_topics(call, request).await.into(),
         Request::CreatePartitions(request) => admin::create_partitions(call, request).await.into(),
@@ -89,6 +94,12 @@ pub(crate) async fn dispatch(call: &Call, request: Request) -> io::Result<Respon
         Request::SyncGroup(request) => groups::sync_group(call, request).await.into(),
         Request::Heartbeat(request) => groups::heartbeat(call, request).await.into(),
         Request::LeaveGroup(request) => groups::leave_group(call, request).await.into(),
+        Request::ConsumerGroupHeartbeat(request) => {
+            groups::consumer_group_heartbeat(call, request).await.into()
+        }
+        Request::ConsumerGroupDescribe(request) => {
+            groups::consumer_group_describe(call, request).await.into()
+        }
         Request::OffsetCommit(request) => groups::offset_commit(call, request).await.into(),
         Request::OffsetFetch(request) => groups::offset_fetch(call, request).await.into(),
         Request::ListGroups(request) => groups::list_groups(call, request).await.into(),

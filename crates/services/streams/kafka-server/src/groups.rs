@@ -2,23 +2,28 @@
 
 mod admin;
 mod commit;
+mod consumers;
 mod fetch;
 mod host;
 mod mailbox;
 mod members;
+mod settings;
 mod sweep;
 
 pub(crate) use admin::{delete_groups, describe_groups, list_groups, offset_delete};
 pub(crate) use commit::{Checked, offset_commit};
+pub(crate) use consumers::{consumer_group_describe, consumer_group_heartbeat};
 pub(crate) use fetch::offset_fetch;
 pub(crate) use host::coordinate;
 pub(crate) use mailbox::Mailbox;
 pub(crate) use members::{heartbeat, join_group, leave_group, sync_group};
+pub(crate) use settings::{GROUP_RESOURCE, alter_settings, describe_settings};
 
 use crate::Call;
 use crate::errors::of_coordinator as code_of;
 use synod_access::{Failure, Refused};
 use synod_auth::{GroupUse, Need, TopicUse};
+use synod_kafka_rules::Error;
 use synod_kafka_rules::groups::{Request, Response, Unreadable};
 use synod_kafka_wire::ErrorCode;
 use synod_mvcc::Reader;
@@ -27,6 +32,10 @@ use tracing::warn;
 fn unreadable(group: &str, error: &Unreadable) -> ErrorCode {
     warn!(consumer_group = group, %error, "cannot serve a consumer group");
     ErrorCode::UNKNOWN_SERVER_ERROR
+}
+
+fn explained(code: ErrorCode) -> Error {
+    Error::new(code, crate::refusals::reason(code))
 }
 
 pub(crate) async fn require(call: &Call, group: &str, right: GroupUse) -> Result<(), ErrorCode> {

@@ -33,6 +33,7 @@ mod commits;
 mod compaction;
 mod connection;
 mod deletions;
+mod describe_producers;
 mod dispatch;
 mod errors;
 mod fetch;

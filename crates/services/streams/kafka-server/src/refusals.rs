@@ -39,6 +39,7 @@ impl Asked {
             Request::JoinGroup(it) => it.group_id.clone(),
             Request::SyncGroup(it) => it.group_id.clone(),
             Request::Heartbeat(it) => it.group_id.clone(),
+            Request::ConsumerGroupHeartbeat(it) => it.group_id.clone(),
             Request::OffsetCommit(it) => it.group_id.clone(),
             _ => String::new(),
         };
@@ -70,6 +71,8 @@ pub(crate) fn is_routine(code: ErrorCode) -> bool {
             | ErrorCode::NOT_COORDINATOR
             | ErrorCode::ILLEGAL_GENERATION
             | ErrorCode::UNKNOWN_MEMBER_ID
+            | ErrorCode::FENCED_MEMBER_EPOCH
+            | ErrorCode::STALE_MEMBER_EPOCH
             | ErrorCode::MEMBER_ID_REQUIRED
             | ErrorCode::REBALANCE_IN_PROGRESS
             | ErrorCode::TOPIC_ALREADY_EXISTS
@@ -81,13 +84,13 @@ pub(crate) fn is_routine(code: ErrorCode) -> bool {
 }
 
 /// The reason for a code in a response that has no text.
-fn reason(code: ErrorCode) -> &'static str {
+pub(crate) fn reason(code: ErrorCode) -> &'static str {
     match code {
         ErrorCode::UNKNOWN_TOPIC_OR_PARTITION => {
             "the topic or partition does not exist, and the request, the user's rights or --kafka-auto-create-topics forbid its creation"
         }
         ErrorCode::INVALID_TOPIC_EXCEPTION => {
-            "the topic is internal, or its name is invalid or differs from another one only in '.' and '_'"
+            "the topic is one of Kafka's internal ones, which Synod does not have (lag is in /metrics and `synod consumer-group describe`), or its name is invalid or differs from another one only in '.' and '_'"
         }
         ErrorCode::INVALID_PARTITIONS => {
             "the cluster has as many partitions as it can: delete topics"
@@ -103,6 +106,12 @@ fn reason(code: ErrorCode) -> &'static str {
             "the group has too many members, or too large subscriptions or assignments"
         }
         ErrorCode::FENCED_INSTANCE_ID => "another consumer has the same group.instance.id",
+        ErrorCode::UNRELEASED_INSTANCE_ID => {
+            "a member with this group.instance.id has not left: stop it, or wait until its session ends"
+        }
+        ErrorCode::GROUP_ID_NOT_FOUND => {
+            "the group cannot change to the consumer protocol, because its members are no consumers or have an assignor with data of its own: stop them first"
+        }
         ErrorCode::OFFSET_METADATA_TOO_LARGE => {
             "the metadata of an offset has more than 4,096 bytes"
         }
@@ -120,7 +129,10 @@ fn reason(code: ErrorCode) -> &'static str {
         }
         ErrorCode::INVALID_TXN_STATE => "the producer has no such open transaction",
         ErrorCode::INVALID_TRANSACTION_TIMEOUT => {
-            "transaction.timeout.ms must be from 1 to 900,000"
+            "transaction.timeout.ms must be from 1 up to --kafka-transaction-max-timeout"
+        }
+        ErrorCode::UNKNOWN_PRODUCER_ID => {
+            "the transaction has timed out: abort it, or raise transaction.timeout.ms"
         }
         ErrorCode::INVALID_COMMIT_OFFSET_SIZE => {
             "the offsets of the transaction have more than 1 MiB"
@@ -184,6 +196,11 @@ pub(crate) fn log(call: &Call, asked: &Asked, response: &Response) {
             }
         }
         Response::ListOffsets(response) => {
+            for of in &response.topics {
+                of.partitions.iter().for_each(|it| topic(&of.name, it.error_code, None));
+            }
+        }
+        Response::DescribeProducers(response) => {
             for of in &response.topics {
                 of.partitions.iter().for_each(|it| topic(&of.name, it.error_code, None));
             }
@@ -256,6 +273,10 @@ pub(crate) fn log(call: &Call, asked: &Asked, response: &Response) {
         Response::JoinGroup(it) => group(it.error_code),
         Response::SyncGroup(it) => group(it.error_code),
         Response::Heartbeat(it) => group(it.error_code),
+        Response::ConsumerGroupHeartbeat(it) => {
+            let subject = ("consumer_group", &*asked.consumer_group);
+            refused(call, subject, it.error_code, it.error_message.as_deref());
+        }
         Response::OffsetCommit(response) => {
             response
                 .topics

@@ -29,6 +29,7 @@ pub(crate) fn is_about_membership(request: &Request) -> bool {
     matches!(
         request,
         Request::Heartbeat(_)
+            | Request::ConsumerGroupHeartbeat(_)
             | Request::JoinGroup(_)
             | Request::SyncGroup(_)
             | Request::LeaveGroup(_)

@@ -119,15 +119,15 @@ calls! {
     1 Fetch 4..=12, 12, fetch::{FetchRequest, FetchResponse};
     2 ListOffsets 1..=7, 6, list_offsets::{ListOffsetsRequest, ListOffsetsResponse};
     3 Metadata 0..=12, 9, metadata::{MetadataRequest, MetadataResponse};
-    8 OffsetCommit 2..=8, 8, offset_commit::{OffsetCommitRequest, OffsetCommitResponse};
-    9 OffsetFetch 1..=8, 6, offset_fetch::{OffsetFetchRequest, OffsetFetchResponse};
+    8 OffsetCommit 2..=9, 8, offset_commit::{OffsetCommitRequest, OffsetCommitResponse};
+    9 OffsetFetch 1..=9, 6, offset_fetch::{OffsetFetchRequest, OffsetFetchResponse};
     10 FindCoordinator 0..=4, 3, find_coordinator::{FindCoordinatorRequest, FindCoordinatorResponse};
     11 JoinGroup 0..=7, 6, join_group::{JoinGroupRequest, JoinGroupResponse};
     12 Heartbeat 0..=4, 4, heartbeat::{HeartbeatRequest, HeartbeatResponse};
     13 LeaveGroup 0..=5, 4, leave_group::{LeaveGroupRequest, LeaveGroupResponse};
     14 SyncGroup 0..=5, 4, sync_group::{SyncGroupRequest, SyncGroupResponse};
     15 DescribeGroups 0..=5, 5, describe_groups::{DescribeGroupsRequest, DescribeGroupsResponse};
-    16 ListGroups 0..=4, 3, list_groups::{ListGroupsRequest, ListGroupsResponse};
+    16 ListGroups 0..=5, 3, list_groups::{ListGroupsRequest, ListGroupsResponse};
     17 SaslHandshake 0..=1, NEVER, sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
     18 ApiVersions 0..=4, 3, api_versions::{ApiVersionsRequest, ApiVersionsResponse};
     19 CreateTopics 2..=7, 5, create_topics::{CreateTopicsRequest, CreateTopicsResponse};
@@ -151,8 +151,11 @@ calls! {
     44 IncrementalAlterConfigs 0..=1, 1, incremental_alter_configs::{IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse};
     47 OffsetDelete 0..=0, NEVER, offset_delete::{OffsetDeleteRequest, OffsetDeleteResponse};
     60 DescribeCluster 0..=1, 0, describe_cluster::{DescribeClusterRequest, DescribeClusterResponse};
+    61 DescribeProducers 0..=0, 0, describe_producers::{DescribeProducersRequest, DescribeProducersResponse};
     65 DescribeTransactions 0..=0, 0, describe_transactions::{DescribeTransactionsRequest, DescribeTransactionsResponse};
     66 ListTransactions 0..=0, 0, list_transactions::{ListTransactionsRequest, ListTransactionsResponse};
+    68 ConsumerGroupHeartbeat 0..=1, 0, consumer_group_heartbeat::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
+    69 ConsumerGroupDescribe 0..=1, 0, consumer_group_describe::{ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse};
 }
 
 impl From<ApiKey> for ApiVersion {

@@ -62,7 +62,9 @@ impl Sim {
                 return self.linearize_for(Waiter::OffsetFetch { consumer: number, turn }, place);
             }
             Phase::Consume if leaves => Request::Leave(vec![from]),
-            Phase::Consume if commits => Request::Commit { from, generation, is_retry: false },
+            Phase::Consume if commits => {
+                Request::Commit { from, generation, partitions: Vec::new(), is_retry: false }
+            }
             Phase::Consume => Request::Heartbeat(from, generation),
         };
         let asked = Asked { consumer: number, turn, claims, request, offsets: consumer.offsets() };

@@ -215,7 +215,8 @@ impl Sim {
             }
             Response::Applied { .. } => {
                 let (from, generation) = asked.claims.clone();
-                let request = Request::Commit { from, generation, is_retry: true };
+                let request =
+                    Request::Commit { from, generation, partitions: Vec::new(), is_retry: true };
                 self.ask_coordinator(place, Asked { request, ..asked })
             }
             _ => self.respond_code(&asked, ErrorCode::REQUEST_TIMED_OUT),

@@ -8,11 +8,13 @@ use super::keys::{self, Unreadable};
 use super::limits::{MEMBERS_MAX, MEMORY_BYTES_MAX, is_valid_name};
 use super::record::{self, encode_members};
 use super::{Identity, Permit, Record, Request, Response, State, Ticket};
+use crate::topics::Topics;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 use synod_kafka_wire::ErrorCode;
 use synod_mvcc::{Applied, Command, KeyRange, Range, ReadError, Reader, Revision, Txn};
+use synod_partitions::PartitionId;
 
 /// What the host does for the coordinator.
 #[derive(Clone, PartialEq, Debug)]
@@ -75,6 +77,8 @@ pub struct Coordinator {
     timers: BTreeSet<(u64, String)>,
     memory_bytes: usize,
     effects: Vec<Effect>,
+    /// As of the last request about a group of the consumer protocol.
+    topics: Topics,
 }
 
 impl Coordinator {
@@ -90,8 +94,8 @@ impl Coordinator {
     /// # Errors
     /// See [`Unreadable`].
     pub fn start(claim: Revision, state: &Reader, now_ms: u64) -> Result<Self, Unreadable> {
-        let (groups, timers, memory_bytes, effects) = Default::default();
-        let mut coordinator = Self { claim, groups, timers, memory_bytes, effects };
+        let (groups, timers, memory_bytes, effects, topics) = Default::default();
+        let mut coordinator = Self { claim, groups, timers, memory_bytes, effects, topics };
         let with_members = Range { keys_only: true, ..Range::of(KeyRange::prefix(keys::MEMBERS)) };
         for found in state.page(&with_members, usize::MAX)?.keys {
             let name = keys::group_of(&found.key);
@@ -153,7 +157,8 @@ impl Coordinator {
             self.effects.push(Effect::Respond(ticket, Response::Code(ErrorCode::INVALID_GROUP_ID)));
             return Ok(());
         }
-        if let Err(error) = self.activate(name, state, now_ms) {
+        let activated = self.activate(name, state, now_ms);
+        if let Err(error) = activated.and_then(|()| self.update_topics(name, &request, state)) {
             let response = Response::Code(ErrorCode::UNKNOWN_SERVER_ERROR);
             self.effects.push(Effect::Respond(ticket, response));
             return Err(error);
@@ -161,15 +166,36 @@ impl Coordinator {
         // The frequent requests take no time in proportion to the group.
         let is_frequent = matches!(
             request,
-            Request::Heartbeat(..) | Request::Commit { .. } | Request::CommitInTransaction { .. }
+            Request::Heartbeat(..)
+                | Request::Consumer(_)
+                | Request::Commit { .. }
+                | Request::CommitInTransaction { .. }
         );
         let (claim, space_bytes) = (self.claim, MEMORY_BYTES_MAX.saturating_sub(self.memory_bytes));
-        let active = self.active(name);
-        if let Err(code) = active.handle(ticket, request, claim, space_bytes, now_ms) {
+        let active = self.groups.get_mut(name).expect("the group has just been activated");
+        let handled = active.handle(ticket, request, claim, &self.topics, space_bytes, now_ms);
+        if let Err(code) = handled {
             active.group.respond(ticket, code);
         }
+        // With the consumer protocol, a heartbeat that changes the group or is refused may set a deadline.
+        let is_eventful = active.group.header.uses_consumer_protocol()
+            && (active.group.is_changed || handled.is_err());
         let is_unscheduled = active.timer_ms.is_none();
-        self.settle(name, !is_frequent || is_unscheduled);
+        self.settle(name, !is_frequent || is_eventful || is_unscheduled);
+        Ok(())
+    }
+
+    fn update_topics(
+        &mut self,
+        name: &str,
+        request: &Request,
+        state: &Reader,
+    ) -> Result<(), Unreadable> {
+        let needs_topics = matches!(request, Request::Consumer(_))
+            || self.active(name).group.header.uses_consumer_protocol();
+        if needs_topics && let Some(topics) = self.topics.changed(state)? {
+            self.topics = topics;
+        }
         Ok(())
     }
 
@@ -268,10 +294,27 @@ impl Active {
         ticket: Ticket,
         request: Request,
         claim: Revision,
+        topics: &Topics,
         space_bytes: usize,
         now_ms: u64,
     ) -> Result<(), ErrorCode> {
+        let has_epochs = self.group.header.uses_consumer_protocol();
         let response = match request {
+            Request::Consumer(heartbeat) => {
+                self.group.consumer_heartbeat(&heartbeat, topics, space_bytes, now_ms)?
+            }
+            Request::Join(join) if has_epochs && self.group.sessions.is_empty() => {
+                self.group.downgrade(now_ms);
+                return self.group.join(ticket, &join, space_bytes, now_ms);
+            }
+            Request::Join(join) if has_epochs => {
+                self.group.classic_join(&join, topics, space_bytes, now_ms)?
+            }
+            Request::Sync(sync) if has_epochs => self.group.classic_sync(*sync, now_ms)?,
+            Request::Heartbeat(from, generation) if has_epochs => {
+                self.group.classic_heartbeat(&from, generation, topics, now_ms)?;
+                Response::Code(ErrorCode::NONE)
+            }
             Request::Join(join) => return self.group.join(ticket, &join, space_bytes, now_ms),
             Request::Sync(sync) => return self.group.sync(ticket, *sync, now_ms),
             Request::Heartbeat(from, generation) => {
@@ -281,24 +324,28 @@ impl Active {
                 return Err(ErrorCode::INVALID_REQUEST);
             }
             Request::Leave(members) => Response::Left(self.group.leave(&members, now_ms)),
-            Request::Commit { from, generation, is_retry } => {
+            Request::Commit { from, generation, partitions, is_retry } => {
                 // The first commit from outside creates the group.
                 let creates = generation < 0 && self.logged.is_none();
                 if is_retry || creates {
                     self.group.is_changed |= creates;
-                    let request = Request::Commit { from, generation, is_retry: false };
+                    let request = Request::Commit { from, generation, partitions, is_retry: false };
                     self.held.push((ticket, Held::Request(request)));
                     return Ok(());
                 }
                 let logged = self.logged.as_ref().ok_or(ErrorCode::ILLEGAL_GENERATION)?;
-                may_commit(logged, &from, generation)?;
+                may_commit(logged, &from, generation, &partitions)?;
                 // It counts as a heartbeat, if the member is still there.
                 _ = self.group.renew(&from, generation, now_ms);
                 Response::Permit(Permit { claim, header: logged.revision })
             }
-            Request::CommitInTransaction { from, generation } => {
+            Request::CommitInTransaction { from, generation, partitions } => {
                 let logged = self.logged.as_ref().ok_or(ErrorCode::ILLEGAL_GENERATION)?;
-                match may_commit(logged, &from, generation) {
+                match may_commit(logged, &from, generation, &partitions) {
+                    // Producers do not know the other code.
+                    Err(ErrorCode::STALE_MEMBER_EPOCH) => {
+                        return Err(ErrorCode::ILLEGAL_GENERATION);
+                    }
                     Err(ErrorCode::REBALANCE_IN_PROGRESS) => {}
                     checked => checked?,
                 }
@@ -338,9 +385,9 @@ impl Active {
             let (expels, tells_record) = match &response {
                 Response::Code(code) => (expels(*code), false),
                 Response::Join(join) => (false, join.error_code == ErrorCode::NONE),
-                Response::Sync(_) => (false, true),
+                Response::Sync(_) | Response::Heartbeat(_) => (false, true),
                 Response::Left(_) => (true, true),
-                Response::Permit(_) => (false, false),
+                Response::Permit(_) | Response::Match(_) => (false, false),
             };
             let held = match &mut self.round {
                 _ if !expels && (is_logged || !tells_record) => {
@@ -369,6 +416,9 @@ impl Active {
     }
 
     fn write(&mut self, name: &str, claim: Revision) -> (Written, Command) {
+        if self.group.header.uses_consumer_protocol() {
+            self.group.header.state = self.group.derived_state();
+        }
         let record = take(&mut self.group.is_changed).then(|| Record {
             header: self.group.header.clone(),
             members: self.group.logged_members(),
@@ -395,22 +445,37 @@ impl Active {
     }
 }
 
-/// Whether a client that receives this code gives up its partitions.
+/// Whether a client that receives this code gives up its partitions, or its attempt to get them.
 fn expels(code: ErrorCode) -> bool {
-    [ErrorCode::ILLEGAL_GENERATION, ErrorCode::UNKNOWN_MEMBER_ID, ErrorCode::FENCED_INSTANCE_ID]
-        .contains(&code)
+    [
+        ErrorCode::ILLEGAL_GENERATION,
+        ErrorCode::UNKNOWN_MEMBER_ID,
+        ErrorCode::FENCED_INSTANCE_ID,
+        ErrorCode::FENCED_MEMBER_EPOCH,
+        ErrorCode::STALE_MEMBER_EPOCH,
+        ErrorCode::UNRELEASED_INSTANCE_ID,
+    ]
+    .contains(&code)
 }
 
 /// Decides a commit by the logged record alone, since that is what its command compares.
-fn may_commit(record: &Record, from: &Identity, generation: i32) -> Result<(), ErrorCode> {
+fn may_commit(
+    record: &Record,
+    from: &Identity,
+    generation: i32,
+    partitions: &[PartitionId],
+) -> Result<(), ErrorCode> {
     let Record { header, members, .. } = record;
     if generation < 0 && members.is_empty() {
         return Ok(());
     }
-    let claimed =
-        members.binary_search_by(|it| it.id.cmp(&from.member)).ok().map(|at| &members[at]);
+    let claimed = record.member(&from.member);
     let has_instance = |name: &str| members.iter().any(|it| it.instance.as_deref() == Some(name));
     identify(claimed, from, &has_instance)?;
+    if let Some(member) = claimed.filter(|_| header.uses_consumer_protocol()) {
+        let is_allowed = member.membership.may_commit(generation, partitions);
+        return if is_allowed { Ok(()) } else { Err(member.stale_epoch()) };
+    }
     if generation != header.generation {
         return Err(ErrorCode::ILLEGAL_GENERATION);
     }

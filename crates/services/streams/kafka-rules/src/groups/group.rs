@@ -1,7 +1,9 @@
 //! One group in the coordinator's memory: members, sessions and the phases of a rebalance. `join.rs` admits members.
+//!
+//! A group of the consumer protocol has no phases: `heartbeat.rs`, `reconcile.rs` and `migration.rs` run it.
 
 use super::limits::RECORD_BYTES_MAX;
-use super::{Header, Identity, Member, Record, Response, State, Ticket};
+use super::{Header, Identity, Member, Partitions, Record, Response, State, Ticket};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use synod_kafka_wire::ErrorCode;
@@ -10,6 +12,8 @@ use synod_kafka_wire::sync_group::{SyncGroupRequest, SyncGroupResponse};
 
 /// The memory of a member or of a group beyond its texts, roughly.
 const OVERHEAD_BYTES: usize = 1024;
+/// The same for a partition that a member holds or is to get.
+const PARTITION_OVERHEAD_BYTES: usize = 64;
 
 /// A member, with what only the coordinator knows of it.
 #[derive(Debug, Default)]
@@ -23,6 +27,12 @@ pub(super) struct Session {
     /// Its `JoinGroup` while the rebalance is prepared, its `SyncGroup` while it is completed.
     pub(super) waiting: Option<Ticket>,
     pub(super) expires_ms: u64,
+    /// Consumer protocol: by when it must have revoked partitions, or as a classic member have joined or synced.
+    pub(super) deadline_ms: Option<u64>,
+    /// Consumer protocol: whether this coordinator has sent it its current partitions.
+    pub(super) knows_assignment: bool,
+    /// Consumer protocol: the version of the topics that were last searched for its pattern, and when.
+    pub(super) matched_as_of: Option<(i64, u64)>,
 }
 
 impl Session {
@@ -34,6 +44,11 @@ impl Session {
         self.expires_ms = now_ms + self.member.session_timeout_ms;
     }
 
+    /// When it is removed, unless it acts.
+    pub(super) fn due_ms(&self) -> u64 {
+        self.deadline_ms.map_or(self.expires_ms, |deadline_ms| deadline_ms.min(self.expires_ms))
+    }
+
     /// At least the size of its record without the assignment, whichever protocol is selected.
     pub(super) fn record_bytes(&self) -> usize {
         let metadata = self.offers.iter().map(Bytes::len).max();
@@ -42,7 +57,11 @@ impl Session {
 
     pub(super) fn memory_bytes(&self) -> usize {
         let offers: usize = self.offers.iter().map(Bytes::len).sum();
-        OVERHEAD_BYTES + 2 * self.member.base_bytes() + offers + self.member.assignment.len()
+        let membership = &self.member.membership;
+        let texts = self.member.base_bytes() + membership.base_bytes();
+        let partitions =
+            (membership.held.len() + membership.target.len()) * PARTITION_OVERHEAD_BYTES;
+        OVERHEAD_BYTES + 2 * texts + offers + self.member.assignment.len() + partitions
     }
 }
 
@@ -53,7 +72,11 @@ pub(super) struct Group {
     /// Ids that were handed out with `MEMBER_ID_REQUIRED`, and when they expire.
     pub(super) offered_ids: BTreeMap<String, u64>,
     /// When the coordinator stops waiting for members to join, or to sync.
-    deadline_ms: Option<u64>,
+    pub(super) deadline_ms: Option<u64>,
+    /// Consumer protocol: the partitions that any member holds.
+    pub(super) held: Partitions,
+    /// Consumer protocol: the version of the topics for which the targets are known to be right.
+    pub(super) planned_for: Option<i64>,
     /// Whether the record has changed since the coordinator last took it.
     pub(super) is_changed: bool,
     /// Responses that the coordinator has yet to take.
@@ -70,13 +93,19 @@ impl Group {
             offers: vec![member.metadata.clone(); member.protocols.len()],
             is_in_generation: true,
             has_synced: state == State::Stable,
-            waiting: None,
             expires_ms: now_ms + member.session_timeout_ms,
+            ..Session::default()
         };
         let sessions = record.members.iter().map(|it| (it.id.clone(), session(it))).collect();
         let mut group = Self { header: record.header.clone(), sessions, ..Self::default() };
         if matches!(state, State::PreparingRebalance | State::CompletingRebalance) {
             group.begin_phase(now_ms);
+        }
+        for session in group.sessions.values_mut() {
+            group.held.extend(session.member.membership.held.keys());
+            if !session.member.membership.revoking.is_empty() {
+                session.begin_deadline(now_ms);
+            }
         }
         group
     }
@@ -114,9 +143,9 @@ impl Group {
         generation: i32,
         now_ms: u64,
     ) -> Result<&mut Session, ErrorCode> {
-        let current = self.header.generation;
+        let shared = (!self.header.uses_consumer_protocol()).then_some(self.header.generation);
         let session = self.identify(from)?;
-        if generation != current {
+        if generation != shared.unwrap_or(session.member.membership.epoch) {
             return Err(ErrorCode::ILLEGAL_GENERATION);
         }
         session.renew(now_ms);
@@ -190,7 +219,10 @@ impl Group {
         let codes = members.iter().map(|it| self.leave_one(it).err().unwrap_or(ErrorCode::NONE));
         let codes = codes.collect();
         if self.sessions.len() < before {
-            self.rebalance(now_ms);
+            match self.header.uses_consumer_protocol() {
+                true => self.raise_epoch(),
+                false => self.rebalance(now_ms),
+            }
         }
         codes
     }
@@ -212,6 +244,9 @@ impl Group {
     pub(super) fn remove(&mut self, id: &str, code: ErrorCode) -> Option<Session> {
         let mut session = self.sessions.remove(id)?;
         self.is_changed |= session.is_in_generation;
+        for partition in session.member.membership.held.keys() {
+            self.held.remove(partition);
+        }
         if let Some(ticket) = session.waiting.take() {
             self.respond(ticket, code);
         }
@@ -220,13 +255,16 @@ impl Group {
 
     pub(super) fn next_timer_ms(&self) -> Option<u64> {
         let sessions = self.sessions.values().filter(|it| it.waiting.is_none());
-        let expiries = sessions.map(|it| it.expires_ms).chain(self.offered_ids.values().copied());
+        let expiries = sessions.map(Session::due_ms).chain(self.offered_ids.values().copied());
         expiries.chain(self.deadline_ms).min()
     }
 
     /// Removes the members whose session has ended, or that the current phase has waited for long enough.
     pub(super) fn expire(&mut self, now_ms: u64) {
         self.offered_ids.retain(|_, expires_ms| *expires_ms > now_ms);
+        if self.header.uses_consumer_protocol() {
+            return self.expire_members(now_ms);
+        }
         let is_overdue = self.deadline_ms.take_if(|it| *it <= now_ms).is_some();
         let is_preparing = self.header.state == State::PreparingRebalance;
         let is_late =
@@ -289,6 +327,7 @@ impl Group {
             protocol_type: self.header.protocol_type.clone(),
             protocol: self.select_protocol().unwrap_or_default().to_owned(),
             leader: leader.map(|(id, _)| id.clone()).unwrap_or_default(),
+            assignment_epoch: None,
         };
         self.is_changed = true;
         self.begin_phase(now_ms);
@@ -354,7 +393,7 @@ pub(super) fn identify(
     }
 }
 
-fn sync_response(header: &Header, assignment: Bytes) -> Response {
+pub(super) fn sync_response(header: &Header, assignment: Bytes) -> Response {
     Response::Sync(Box::new(SyncGroupResponse {
         protocol_type: Some(header.protocol_type.clone()),
         protocol_name: Some(header.protocol.clone()),

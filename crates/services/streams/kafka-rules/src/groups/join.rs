@@ -13,8 +13,12 @@ use synod_kafka_wire::join_group::JoinGroupResponse;
 /// How many characters of a client's id are kept, and begin the id of its member.
 const CLIENT_ID_CHARS_MAX: usize = 255;
 
+pub(super) fn kept_client_id(client_id: &str) -> String {
+    client_id.chars().take(CLIENT_ID_CHARS_MAX).collect()
+}
+
 /// The session that a request asks for. It has a new id unless the request names one.
-fn requested(join: &Join, now_ms: u64) -> Result<Session, ErrorCode> {
+pub(super) fn requested(join: &Join, now_ms: u64) -> Result<Session, ErrorCode> {
     let request = &join.request;
     let session_timeout_ms = u64::try_from(request.session_timeout_ms).unwrap_or(0);
     if !SESSION_TIMEOUTS_MS.contains(&session_timeout_ms) {
@@ -33,7 +37,7 @@ fn requested(join: &Join, now_ms: u64) -> Result<Session, ErrorCode> {
     {
         return Err(ErrorCode::INVALID_REQUEST);
     }
-    let client_id: String = join.client_id.chars().take(CLIENT_ID_CHARS_MAX).collect();
+    let client_id = kept_client_id(&join.client_id);
     let member = Member {
         id: match request.member_id.as_str() {
             "" => new_id(instance.as_ref().unwrap_or(&client_id), join.random),
@@ -89,10 +93,8 @@ impl Group {
         };
         self.admit(&session, predecessor.as_ref(), &join.request.protocol_type, space_bytes)?;
         if is_new && join.fetches_id && session.member.instance.is_none() {
-            self.offered_ids.insert(id.clone(), session.expires_ms);
-            let error_code = ErrorCode::MEMBER_ID_REQUIRED;
-            let response = JoinGroupResponse { error_code, member_id: id, ..Default::default() };
-            self.responses.push((ticket, Response::Join(Box::new(response))));
+            let response = self.offer_id(&session);
+            self.responses.push((ticket, response));
             return Ok(());
         }
         self.offered_ids.remove(&id);
@@ -117,6 +119,14 @@ impl Group {
         self.sessions.entry(id).and_modify(|it| it.waiting = Some(ticket));
         self.rebalance(now_ms);
         Ok(())
+    }
+
+    /// Tells a client the id with which it is to join again.
+    pub(super) fn offer_id(&mut self, session: &Session) -> Response {
+        let member_id = session.member.id.clone();
+        self.offered_ids.insert(member_id.clone(), session.expires_ms);
+        let error_code = ErrorCode::MEMBER_ID_REQUIRED;
+        Response::Join(Box::new(JoinGroupResponse { error_code, member_id, ..Default::default() }))
     }
 
     /// Checks that the group has a protocol in common with `session`, and room for it.
@@ -184,7 +194,10 @@ impl Group {
                 // A leader joins again to assign anew, as when a topic has more partitions.
                 State::Stable => is_same && !is_leader,
                 State::CompletingRebalance => is_same && !is_restart,
-                State::Empty | State::PreparingRebalance => false,
+                State::Empty
+                | State::PreparingRebalance
+                | State::Assigning
+                | State::Reconciling => false,
             }
     }
 

@@ -25,6 +25,16 @@ pub(super) const RECORD_BYTES_MAX: usize = (2 << 20) - (64 << 10);
 /// The memory of all groups from which on the coordinator admits no new members: about 100,000 ordinary ones.
 pub(super) const MEMORY_BYTES_MAX: usize = 256 << 20;
 
+/// The values that are set for the groups of a cluster. As in Kafka, they outlive their groups.
+pub(super) const SETTINGS_MAX: u64 = 20_000;
+
+/// The size of a compiled pattern: some thousand characters of text.
+pub(super) const PATTERN_STATES_MAX: usize = 16_384;
+
+/// The work of one search for a pattern's topics, which holds up the searches of other consumers. A pattern that follows ten
+/// states at a time takes an eighth of it for 30,000 names of 40 characters.
+pub(super) const PATTERN_STEPS_MAX: u64 = 100_000_000;
+
 /// The size at which a commit of many offsets continues in another command, well below that of a log entry.
 pub(super) const COMMAND_BYTES_MAX: usize = 1 << 20;
 

@@ -1,9 +1,11 @@
 //! What the coordinator is asked, and what it responds.
 
-use super::Permit;
+use super::{Heartbeat, Permit};
 use synod_kafka_wire::ErrorCode;
+use synod_kafka_wire::consumer_group_heartbeat::ConsumerGroupHeartbeatResponse;
 use synod_kafka_wire::join_group::{JoinGroupRequest, JoinGroupResponse};
 use synod_kafka_wire::sync_group::{SyncGroupRequest, SyncGroupResponse};
+use synod_partitions::PartitionId;
 
 /// The host's number for a request. Each gets one response, unless the coordinator ends first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -44,12 +46,16 @@ pub enum Request {
     Heartbeat(Identity, i32),
     /// `LeaveGroup`.
     Leave(Vec<Identity>),
+    /// `ConsumerGroupHeartbeat`. Needs cluster version 5.
+    Consumer(Box<Heartbeat>),
     /// Asks for the permission to commit offsets.
     Commit {
         /// The sender.
         from: Identity,
-        /// Its generation; negative for a client outside of the group.
+        /// Its generation or epoch; negative for a client outside of the group.
         generation: i32,
+        /// The partitions of the offsets.
+        partitions: Vec<PartitionId>,
         /// The command of an earlier permit had no effect.
         is_retry: bool,
     },
@@ -57,8 +63,10 @@ pub enum Request {
     CommitInTransaction {
         /// The sender.
         from: Identity,
-        /// Its generation.
+        /// Its generation or epoch.
         generation: i32,
+        /// The partitions of the offsets.
+        partitions: Vec<PartitionId>,
     },
     /// Deletes an empty group with its offsets.
     Delete,
@@ -75,6 +83,10 @@ pub enum Response {
     Sync(Box<SyncGroupResponse>),
     /// To a leave: a code for each member.
     Left(Vec<ErrorCode>),
+    /// To a heartbeat of the consumer protocol.
+    Heartbeat(Box<ConsumerGroupHeartbeatResponse>),
+    /// To the same: the host searches the topics for this pattern, and asks again with [`Heartbeat::matched`].
+    Match(String),
     /// To a commit.
     Permit(Permit),
 }

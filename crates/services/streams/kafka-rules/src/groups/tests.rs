@@ -1,5 +1,8 @@
 //! The coordinator on a key space without replication. The simulator adds faults.
 
+mod consumers;
+mod simulation;
+
 use super::*;
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
@@ -169,7 +172,10 @@ impl Host {
             Response::Code(code) => code.0,
             Response::Join(join) => join.error_code.0,
             Response::Left(codes) => codes[0].0,
-            Response::Sync(_) | Response::Permit(_) => 0,
+            Response::Sync(_)
+            | Response::Heartbeat(_)
+            | Response::Match(_)
+            | Response::Permit(_) => 0,
         })
     }
 
@@ -217,7 +223,12 @@ impl Host {
     }
 
     fn permit(&mut self, id: &str, generation: i32) -> Result<Permit, i16> {
-        let ticket = self.send(Request::Commit { from: member(id), generation, is_retry: false });
+        let ticket = self.send(Request::Commit {
+            from: member(id),
+            generation,
+            partitions: Vec::new(),
+            is_retry: false,
+        });
         match &self.responses[&ticket] {
             Response::Permit(permit) => Ok(permit.clone()),
             _ => Err(self.code_of(ticket).unwrap()),
@@ -379,7 +390,10 @@ fn a_static_member_restarts_without_a_rebalance_and_fences_its_predecessor() {
     assert_eq!(host.assignment(&joined.member_id, 2), old);
     let from = Identity { member: old, instance: Some("i".to_owned()) };
     assert_eq!(host.code(Request::Heartbeat(from.clone(), 2)), 82);
-    assert_eq!(host.code(Request::Commit { from, generation: 2, is_retry: false }), 82);
+    assert_eq!(
+        host.code(Request::Commit { from, generation: 2, partitions: Vec::new(), is_retry: false }),
+        82
+    );
     host.join(static_join("i", subscription("other", b"")));
     assert_eq!(host.heartbeat(&leader, 2), 27);
 }

@@ -5,7 +5,7 @@ use super::{ask, code_in, code_of, current_state, require, require_topic, unread
 use crate::Call;
 use std::collections::BTreeSet;
 use synod_auth::{GroupUse, Need, TopicUse};
-use synod_kafka_rules::groups::{self, Member, Record, Request, State, is_valid_name};
+use synod_kafka_rules::groups::{self, Header, Member, Record, Request, State, is_valid_name};
 use synod_kafka_wire::ErrorCode;
 use synod_kafka_wire::delete_groups::{
     DeletableGroupResult, DeleteGroupsRequest, DeleteGroupsResponse,
@@ -26,7 +26,7 @@ const DESCRIBE: i32 = 1 << 8;
 const READ_AND_DELETE: i32 = (1 << 3) | (1 << 6);
 
 pub(crate) async fn list_groups(call: &Call, request: ListGroupsRequest) -> ListGroupsResponse {
-    match list(call, &request.states_filter).await {
+    match list(call, &request).await {
         Ok(groups) => ListGroupsResponse { groups, ..Default::default() },
         Err(code @ ErrorCode::UNKNOWN_SERVER_ERROR) => {
             ListGroupsResponse { error_code: code, ..Default::default() }
@@ -40,28 +40,44 @@ pub(crate) async fn list_groups(call: &Call, request: ListGroupsRequest) -> List
 }
 
 /// Clients ask every broker and concatenate the lists, so only the coordinator names groups.
-async fn list(call: &Call, states: &[String]) -> Result<Vec<ListedGroup>, ErrorCode> {
+async fn list(call: &Call, request: &ListGroupsRequest) -> Result<Vec<ListedGroup>, ErrorCode> {
     call.coordinator().await.ok_or(ErrorCode::COORDINATOR_NOT_AVAILABLE)?;
     if !call.streams.coordinates() {
         return Ok(Vec::new());
     }
     let state = current_state(call).await?;
     call.access.reach_rights().await.map_err(|it| code_of(&it))?;
-    let states: BTreeSet<String> = states.iter().map(|it| it.trim().to_lowercase()).collect();
-    let is_wanted =
-        |state: State| states.is_empty() || states.contains(&state.name().to_lowercase());
+    let (states, types) = (filter(&request.states_filter), filter(&request.types_filter));
+    let is_wanted = |header: &Header| states(header.state.name()) && types(type_of(header));
     let groups = groups::list(&state).map_err(|it| unreadable("", &it))?.into_iter();
     let groups = groups.filter(|(name, header)| {
-        is_wanted(header.state) && call.access.allows(&Need::consumer_group(name, GroupUse::See))
+        is_wanted(header) && call.access.allows(&Need::consumer_group(name, GroupUse::See))
     });
     let listed = groups.map(|(group_id, header)| ListedGroup {
         group_id,
+        group_type: type_of(&header).to_owned(),
         protocol_type: header.protocol_type,
         group_state: header.state.name().to_owned(),
     });
     Ok(listed.collect())
 }
 
+/// Tests for these names in any case. Without names, everything passes.
+fn filter(names: &[String]) -> impl Fn(&str) -> bool {
+    let names: BTreeSet<String> = names.iter().map(|it| it.trim().to_lowercase()).collect();
+    move |name| names.is_empty() || names.contains(&name.to_lowercase())
+}
+
+fn type_of(header: &Header) -> &'static str {
+    if header.uses_consumer_protocol() { "consumer" } else { "classic" }
+}
+
+pub(super) fn authorized_operations(call: &Call, group: &str) -> i32 {
+    let may_use = call.access.allows(&Need::consumer_group(group, GroupUse::Use));
+    DESCRIBE | if may_use { READ_AND_DELETE } else { 0 }
+}
+
+/// As in Kafka, it does not know the groups of the consumer protocol.
 pub(crate) async fn describe_groups(
     call: &Call,
     request: DescribeGroupsRequest,
@@ -71,13 +87,12 @@ pub(crate) async fn describe_groups(
     let (mut groups, mut seen) = (Vec::new(), BTreeSet::new());
     for group_id in request.groups.into_iter().filter(|name| seen.insert(name.clone())) {
         let mut group = match read(call, &state, &group_id, GroupUse::See).await {
-            Ok(Some(record)) => describe(record),
-            Ok(None) => DescribedGroup { group_state: "Dead".to_owned(), ..Default::default() },
+            Ok(Some(record)) if !record.header.uses_consumer_protocol() => describe(record),
+            Ok(_) => DescribedGroup { group_state: "Dead".to_owned(), ..Default::default() },
             Err(error_code) => DescribedGroup { error_code, ..Default::default() },
         };
         if request.include_authorized_operations && group.error_code.is_ok() {
-            let may_use = call.access.allows(&Need::consumer_group(&group_id, GroupUse::Use));
-            group.authorized_operations = DESCRIBE | if may_use { READ_AND_DELETE } else { 0 };
+            group.authorized_operations = authorized_operations(call, &group_id);
         }
         groups.push(DescribedGroup { group_id, ..group });
         consume_budget().await;
@@ -85,7 +100,7 @@ pub(crate) async fn describe_groups(
     DescribeGroupsResponse { groups, ..Default::default() }
 }
 
-async fn read(
+pub(super) async fn read(
     call: &Call,
     state: &Result<Reader, ErrorCode>,
     group: &str,

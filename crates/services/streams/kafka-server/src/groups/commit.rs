@@ -13,7 +13,7 @@ use synod_kafka_wire::offset_commit::{
     OffsetCommitResponse, OffsetCommitResponsePartition, OffsetCommitResponseTopic,
 };
 use synod_mvcc::Command;
-use synod_partitions::TopicId;
+use synod_partitions::{PartitionId, TopicId};
 
 /// How often a commit is tried while its group changes. Afterwards the client retries.
 const ATTEMPTS_MAX: usize = 8;
@@ -72,7 +72,9 @@ impl Checked {
         from: Identity,
         generation: i32,
     ) -> Result<Permit, ErrorCode> {
-        match super::ask(call, group, Request::CommitInTransaction { from, generation }).await {
+        let partitions = partitions_of(&self.offsets);
+        let request = Request::CommitInTransaction { from, generation, partitions };
+        match super::ask(call, group, request).await {
             Response::Permit(permit) => Ok(permit),
             other => Err(code_in(&other)),
         }
@@ -152,6 +154,10 @@ fn offset(
     })
 }
 
+fn partitions_of(offsets: &[Offset]) -> Vec<PartitionId> {
+    offsets.iter().map(|it| PartitionId { topic: it.topic, index: it.partition }).collect()
+}
+
 async fn commit(
     call: &Call,
     group: &str,
@@ -160,7 +166,12 @@ async fn commit(
     offsets: &[Offset],
 ) -> Result<(), ErrorCode> {
     for attempt in 0..ATTEMPTS_MAX {
-        let request = Request::Commit { from: from.clone(), generation, is_retry: attempt > 0 };
+        let request = Request::Commit {
+            from: from.clone(),
+            generation,
+            partitions: partitions_of(offsets),
+            is_retry: attempt > 0,
+        };
         let permit = match call.streams.0.groups.ask(group, request).await {
             Response::Permit(permit) => permit,
             other => return Err(code_in(&other)),

@@ -34,7 +34,9 @@ pub(crate) async fn offset_fetch(call: &Call, request: OffsetFetchRequest) -> Of
         for group in request.groups.into_iter().filter(|it| seen.insert(it.group_id.clone())) {
             let topics =
                 group.topics.map(|it| it.into_iter().map(|it| (it.name, it.partition_indexes)));
-            let fetched = fetch(call, &state, &group.group_id, topics.map(wanted).as_ref()).await;
+            let member = group.member_id.as_deref().map(|id| (id, group.member_epoch));
+            let fetched =
+                fetch(call, &state, &group.group_id, member, topics.map(wanted).as_ref()).await;
             let error_code = fetched.as_ref().err().copied().unwrap_or(ErrorCode::NONE);
             let topics = fetched.unwrap_or_default();
             groups.push(OffsetFetchResponseGroup { group_id: group.group_id, topics, error_code });
@@ -43,7 +45,7 @@ pub(crate) async fn offset_fetch(call: &Call, request: OffsetFetchRequest) -> Of
     }
     let topics = request.topics.map(|it| it.into_iter().map(|it| (it.name, it.partition_indexes)));
     let wanted = topics.map(wanted);
-    let topics = match fetch(call, &state, &request.group_id, wanted.as_ref()).await {
+    let topics = match fetch(call, &state, &request.group_id, None, wanted.as_ref()).await {
         Ok(topics) => topics,
         Err(error_code) if call.header.version >= GROUP_ERROR_FROM => {
             return OffsetFetchResponse { error_code, ..Default::default() };
@@ -66,12 +68,18 @@ async fn fetch(
     call: &Call,
     (state, requires_stable): &(Result<Reader, ErrorCode>, bool),
     group: &str,
+    member: Option<(&str, i32)>,
     wanted: Option<&Wanted>,
 ) -> Result<Vec<OffsetFetchResponseTopics>, ErrorCode> {
     let state = state.as_ref().map_err(|code| *code)?;
     require(call, group, GroupUse::See).await?;
     if !is_valid_name(group) {
         return Err(ErrorCode::INVALID_GROUP_ID);
+    }
+    // Tools send no id, or an empty one.
+    if let Some((id, epoch)) = member.filter(|(id, epoch)| !id.is_empty() && *epoch >= 0) {
+        let record = groups::read(state, group).map_err(|it| unreadable(group, &it))?;
+        record.map_or(Ok(()), |record| record.check_reader(id, epoch))?;
     }
     consume_budget().await;
     let pending =

@@ -2,6 +2,7 @@
 
 use super::host::newest_claim;
 use crate::Streams;
+use crate::blocking::BlockingWork;
 use std::time::Duration;
 use synod_kafka_rules::groups::{Request, Response};
 use synod_kafka_wire::ErrorCode;
@@ -32,6 +33,8 @@ pub(crate) struct Mailbox {
     pub(super) claim: watch::Sender<Option<Revision>>,
     /// Has the node look at once whether it coordinates, and whether its claim is the newest.
     pub(super) claim_wanted: Notify,
+    /// Searches the topics for the patterns of consumers, one at a time.
+    pub(super) searches: BlockingWork,
 }
 
 impl Default for Mailbox {
@@ -42,6 +45,7 @@ impl Default for Mailbox {
             receiver: Mutex::new(receiver),
             claim: watch::Sender::new(None),
             claim_wanted: Notify::new(),
+            searches: BlockingWork::new(1),
         }
     }
 }

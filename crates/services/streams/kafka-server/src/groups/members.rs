@@ -14,13 +14,18 @@ const FETCHES_ID_FROM: i16 = 4;
 /// The first version of `LeaveGroup` with a list of members.
 const LISTS_MEMBERS_FROM: i16 = 3;
 
+/// The client's address as Kafka shows it.
+pub(super) fn client_host(call: &Call) -> String {
+    call.access.address().map(|it| format!("/{it}")).unwrap_or_default()
+}
+
 pub(crate) async fn join_group(call: &Call, request: JoinGroupRequest) -> JoinGroupResponse {
     let (group, member_id) = (request.group_id.clone(), request.member_id.clone());
     let join = Join {
         request,
         fetches_id: call.header.version >= FETCHES_ID_FROM,
         client_id: call.header.client_id.clone().unwrap_or_default(),
-        client_host: call.access.address().map(|it| format!("/{it}")).unwrap_or_default(),
+        client_host: client_host(call),
         random: u128::from_le_bytes(crate::random()),
     };
     match ask(call, &group, Request::Join(Box::new(join))).await {

@@ -7,6 +7,7 @@ structs! {
     /// The request.
     ListGroupsRequest {
         states_filter: Vec<String>, 4..;
+        types_filter: Vec<String>, 5..;
     }
 
     /// The response.
@@ -21,5 +22,6 @@ structs! {
         group_id: String;
         protocol_type: String;
         group_state: String, 4..;
+        group_type: String, 5..;
     }
 }

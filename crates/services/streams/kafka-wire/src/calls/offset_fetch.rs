@@ -22,6 +22,8 @@ structs! {
     /// An element of [`OffsetFetchRequest::groups`].
     OffsetFetchRequestGroup {
         group_id: String;
+        member_id: Option<String>, 9..;
+        member_epoch: i32 = -1, 9..;
         topics: Option<Vec<OffsetFetchRequestTopics>> = Some(Vec::new());
     }
 

@@ -135,13 +135,16 @@ agree! {
     IncrementalAlterConfigs incremental_alter_configs IncrementalAlterConfigsRequest IncrementalAlterConfigsResponse
     OffsetDelete offset_delete OffsetDeleteRequest OffsetDeleteResponse
     DescribeCluster describe_cluster DescribeClusterRequest DescribeClusterResponse
+    DescribeProducers describe_producers DescribeProducersRequest DescribeProducersResponse
     DescribeTransactions describe_transactions DescribeTransactionsRequest DescribeTransactionsResponse
     ListTransactions list_transactions ListTransactionsRequest ListTransactionsResponse
+    ConsumerGroupHeartbeat consumer_group_heartbeat ConsumerGroupHeartbeatRequest ConsumerGroupHeartbeatResponse
+    ConsumerGroupDescribe consumer_group_describe ConsumerGroupDescribeRequest ConsumerGroupDescribeResponse
 }
 
 #[test]
 fn error_codes_have_the_oracles_names() {
-    for code in (-1..=106).filter(|code| *code != 0) {
+    for code in (-1..=106).chain(110..=113).chain([128]).filter(|code| *code != 0) {
         let theirs = format!("{:?}", kafka_protocol::ResponseError::try_from_code(code).unwrap());
         assert_eq!(crate::ErrorCode(code).name().replace('_', ""), theirs.to_uppercase());
     }
