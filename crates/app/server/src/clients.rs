@@ -146,7 +146,9 @@ pub(crate) async fn serve_clients(
         participants.0.extend(started.participant);
     }
     frontend.extensions.insert(participants);
-    services.push(ScheduledBackups::new(&frontend.access_control, parts.files.clone()));
+    let backups = ScheduledBackups::new(&frontend.access_control, parts.files.clone());
+    frontend.extensions.insert(plan.table_protection.with(&backups));
+    services.push(backups);
     services.push(Arc::new(JobsMonitor::new(compute.add_services(Routes::default()))));
     for task in RunningServices::install(&mut frontend, services) {
         tasks.spawn(task);

@@ -8,6 +8,7 @@ use crate::listen::items;
 use crate::members::{contradictions, unadvertised};
 use crate::node_settings::NodeSettings;
 use crate::protocols::Offer;
+use crate::protocols::table_protection::ProtectionFlags;
 use crate::restart::Restart;
 use crate::retention::parse_retention;
 use crate::sagas::SagaFlags;
@@ -44,6 +45,7 @@ pub struct Plan {
     /// Where Kafka's clients are sent, if not to the URLs that the node listens on.
     pub(crate) advertise_kafka: Vec<HostPort>,
     pub(crate) table_split_bytes: u64,
+    pub(crate) table_protection: ProtectionFlags,
     pub(crate) streams: synod_kafka_server::StreamsOptions,
     pub(crate) services: Vec<ServiceEntry>,
     pub(crate) files: FilesFlags,
@@ -222,6 +224,7 @@ impl Plan {
             services: SERVICES.to_vec(),
             advertise_kafka,
             table_split_bytes: flags.protocols.table_split_bytes,
+            table_protection: flags.protocols.table_protection,
             streams: flags.protocols.streams(),
             files: flags.files.clone(),
             sagas: flags.sagas.clone(),

@@ -1,6 +1,7 @@
 //! The client protocols that have ports of their own. A new one gets its flags in [`ProtocolFlags`], and a line in
 //! [`ProtocolFlags::offers`]. Checking its URLs, binding, TLS, limits, starting and stopping are the same for all.
 
+pub(crate) mod table_protection;
 #[cfg(test)]
 mod tests;
 
@@ -89,6 +90,9 @@ pub(crate) struct ProtocolFlags {
     /// Enable authentication first, or anyone who can connect can read and write all tables
     #[arg(long)]
     dynamodb_without_client_certs: bool,
+
+    #[command(flatten)]
+    pub(crate) table_protection: table_protection::ProtectionFlags,
 
     /// Spread a table over more groups once it has more than this in each
     #[arg(long, default_value_t = synod_table_server::GROUP_BYTES_DEFAULT, value_name = "BYTES")]
