@@ -122,8 +122,9 @@ pub(super) async fn alter(
 /// For a change of anything but topics and this setting.
 pub(super) fn unchangeable() -> Error {
     let text = format!(
-        "only the settings of topics can be changed, and with IncrementalAlterConfigs the {} of brokers; other settings of \
-         nodes are flags of `synod start`, such as --kafka-transaction-max-timeout, which `synod config set` sets for all",
+        "only the settings of topics can be changed, and with IncrementalAlterConfigs those of consumer groups and the {} of \
+         brokers; other settings of nodes are flags of `synod start`, such as --kafka-transaction-max-timeout, \
+         which `synod config set` sets for all",
         OffsetRetention::NAME
     );
     Error::new(ErrorCode::INVALID_REQUEST, text)

@@ -3,6 +3,7 @@
 use super::brokers;
 use crate::Call;
 use crate::errors::{fields, of_topics};
+use crate::groups::{self, GROUP_RESOURCE};
 use std::collections::BTreeSet;
 use synod_auth::TopicUse;
 use synod_kafka_rules::Error;
@@ -52,6 +53,7 @@ pub(crate) async fn describe_configs(
             match asked.resource_type {
                 TOPIC => {}
                 BROKER => return brokers::describe(call, &asked, request.include_synonyms),
+                GROUP_RESOURCE => return groups::describe_settings(call, &asked).await,
                 _ => return Ok(Vec::new()),
             }
             Call::require(&call.access, &asked.resource_name, TopicUse::See).await?;
@@ -127,6 +129,9 @@ pub(crate) async fn alter_configs(
         };
         let altered = match resource_type {
             BROKER => brokers::alter(call, &configs, request.validate_only).await,
+            GROUP_RESOURCE => {
+                alter_group(call, &resource_name, &configs, request.validate_only).await
+            }
             _ => alter(call, (resource_type, &resource_name), request.validate_only, edit)
                 .await
                 .map(drop),
@@ -190,6 +195,22 @@ async fn alter(
             Ok((topic, command))
         })
         .await
+}
+
+async fn alter_group(
+    call: &Call,
+    group: &str,
+    configs: &[AlterableConfig],
+    only_checks: bool,
+) -> Result<(), Error> {
+    let is_deletion = |config: &AlterableConfig| config.config_operation == DELETE;
+    check_entries(configs.iter().map(|it| (&*it.name, it.value.is_some() || is_deletion(it))))?;
+    if !configs.iter().all(|it| it.config_operation == SET || is_deletion(it)) {
+        return Err(Error::new(ErrorCode::INVALID_CONFIG, "the settings of a group are no lists"));
+    }
+    let values =
+        configs.iter().map(|it| (&*it.name, it.value.as_deref().filter(|_| !is_deletion(it))));
+    groups::alter_settings(call, group, &values.collect::<Vec<_>>(), only_checks).await
 }
 
 /// A compacted feed equals its source, which one that has left out tombstones so far would not.
