@@ -27,6 +27,18 @@ ports:
   # Usually 5432. It needs the image synod-compute.
   postgres: 0
 
+# A second listener for Kafka's clients outside of Kubernetes, with a Service for each pod.
+kafkaExternal:
+  # Where such clients reach a pod. $(POD) is its name and $(INDEX) its number, as in $(POD).kafka.example.org:9094 or
+  # kafka.example.org:3009$(INDEX). Empty: there is no such listener.
+  address: ""
+  # The port of the pods and of their Services.
+  port: 9094
+  serviceType: LoadBalancer
+  # With NodePort, that of the first pod. Each further pod adds 1.
+  firstNodePort: 30090
+  annotations: {}
+
 # The ports of `synod keyspace create`, for the Service.
 keySpacePorts: []
 

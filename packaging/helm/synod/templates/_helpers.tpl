@@ -42,6 +42,16 @@ peer: 2380
 metrics: 2381
 {{- end }}
 
+{{/* The port of Kafka's second listener, or nothing. With --reuse-values, the values of an earlier chart replace the defaults. */}}
+{{- define "synod.kafkaExternalPort" -}}
+{{- if (.Values.kafkaExternal).address }}
+{{- if not .Values.ports.kafka }}
+{{- fail "kafkaExternal.address adds a second listener: also set ports.kafka" }}
+{{- end }}
+{{- .Values.kafkaExternal.port | default 9094 }}
+{{- end }}
+{{- end }}
+
 {{/* What all pods share. With "synod.container", it meets the Pod Security Standard `restricted`. */}}
 {{- define "synod.pod" -}}
 automountServiceAccountToken: false

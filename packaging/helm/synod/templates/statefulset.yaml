@@ -1,4 +1,5 @@
 {{- $host := printf "$(POD).%s" (include "synod.domain" .) -}}
+{{- $external := include "synod.kafkaExternalPort" . -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -37,6 +38,10 @@ spec:
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            {{- if $external }}
+            - name: INDEX
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
+            {{- end }}
             - name: MEMBERS
               valueFrom: {configMapKeyRef: {name: {{ .Release.Name }}-members, key: members}}
             - name: STATE
@@ -56,10 +61,12 @@ spec:
             {{- range $name, $port := .Values.ports }}
             {{- if $port }}
             - --listen-{{ $name }}-urls=https://0.0.0.0:{{ $port }}
+              {{- if and $external (eq $name "kafka") }},https://0.0.0.0:{{ $external }}{{ end }}
             {{- end }}
             {{- end }}
             {{- with .Values.ports.kafka }}
             - --advertise-kafka-urls=https://{{ $host }}:{{ . }}
+              {{- if $external }},https://{{ $.Values.kafkaExternal.address }}{{ end }}
             {{- end }}
             - --cert-file=/etc/synod/server.pem
             - --key-file=/etc/synod/server.key
@@ -77,6 +84,9 @@ spec:
           ports:
             {{- range $name, $port := include "synod.allPorts" . | fromYaml }}
             - {name: {{ $name }}, containerPort: {{ $port }}}
+            {{- end }}
+            {{- with $external }}
+            - {name: kafka-external, containerPort: {{ . }}}
             {{- end }}
           # Allows ten minutes for the replay of the log, and for the other members of a new cluster.
           startupProbe:
