@@ -79,9 +79,10 @@ pub struct DevFlags {
 }
 
 impl DevFlags {
-    /// The flags that every node gets as they are.
+    /// The arguments that are the same for every node.
     fn node_arguments(&self) -> Vec<String> {
-        let mut arguments = Vec::new();
+        // Configurations that are written for production then apply here too.
+        let mut arguments = vec!["--dynamodb-emulate-protection".to_owned()];
         arguments.extend(self.apply.iter().map(|file| format!("--apply={}", file.display())));
         arguments.extend(self.cors.iter().map(|origin| format!("--cors={origin}")));
         arguments
