@@ -7,7 +7,8 @@
 //! - A coordinator begins with a claim in the log, and each of its writes compares that claim: a deposed one changes nothing.
 //! - No client learns of a generation, an assignment or a removal before it is in the log. So the next coordinator
 //!   continues with the same ones, and never uses a generation twice.
-//! - A response that expels a member is sent only after the log has confirmed the claim, later than the request arrived.
+//! - A response that expels a member is sent only after the log has confirmed the claim, later than the request arrived. With the
+//!   consumer protocol, so is one that names a member's partitions.
 //! - Offsets are written only while the record that permitted them is unchanged: an expelled member cannot commit.
 //! - With the consumer protocol, the log has at most one holder of each partition. The next one gets it only after the last one
 //!   has reported that it has revoked it, or was removed.

@@ -381,20 +381,23 @@ impl Active {
     /// Sends the group's responses, or holds them for the round that makes them safe.
     fn release(&mut self, effects: &mut Vec<Effect>) {
         let (is_logged, is_changed) = (self.is_logged(), self.group.is_changed || self.is_deleted);
+        let has_epochs = self.group.header.uses_consumer_protocol();
         for (ticket, response) in take(&mut self.group.responses) {
-            let (expels, tells_record) = match &response {
+            let (needs_claim, tells_record) = match &response {
                 Response::Code(code) => (expels(*code), false),
                 Response::Join(join) => (false, join.error_code == ErrorCode::NONE),
-                Response::Sync(_) | Response::Heartbeat(_) => (false, true),
+                // A member's partitions change within its epoch, so a deposed coordinator could send outdated ones.
+                Response::Sync(_) => (has_epochs, true),
+                Response::Heartbeat(heartbeat) => (heartbeat.assignment.is_some(), true),
                 Response::Left(_) => (true, true),
                 Response::Permit(_) | Response::Match(_) => (false, false),
             };
             let held = match &mut self.round {
-                _ if !expels && (is_logged || !tells_record) => {
+                _ if !needs_claim && (is_logged || !tells_record) => {
                     effects.push(Effect::Respond(ticket, response));
                     continue;
                 }
-                Some(round) if !expels && !is_changed => &mut round.held,
+                Some(round) if !needs_claim && !is_changed => &mut round.held,
                 _ => &mut self.held,
             };
             held.push((ticket, Held::Response(response)));

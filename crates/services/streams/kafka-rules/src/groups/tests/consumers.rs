@@ -103,6 +103,15 @@ fn a_partition_moves_only_after_its_owner_has_revoked_it_whoever_coordinates() {
 }
 
 #[test]
+fn a_deposed_coordinator_hands_out_no_partitions() {
+    let mut host = Host::with_consumer();
+    claim(&mut host.log, 0);
+    host.is_stalled = true;
+    let ticket = host.send(Request::Consumer(Box::new(complete("a", 1, &[0, 1]))));
+    assert_eq!((host.finish_rounds(), host.code_of(ticket)), (Err(Deposed), None));
+}
+
+#[test]
 fn an_earlier_epoch_commits_only_what_it_has_held_ever_since() {
     let mut host = Host::with_consumer();
     host.beat(complete("b", 0, &[])).unwrap();
@@ -204,6 +213,21 @@ fn a_group_whose_assignments_are_not_understood_does_not_change_over() {
     let (mut host, leader, _) = Host::with_two(join("", &["range"]));
     assert_eq!(host.beat(complete("a", 0, &[])), Err(69));
     assert_eq!(host.heartbeat(&leader, 2), 0);
+}
+
+#[test]
+fn offsets_expire_only_once_the_group_is_empty_and_a_restore_empties_it() {
+    let mut host = Host::with_consumer();
+    let permit = host.permit("a", 1).unwrap();
+    assert!(host.commit(&permit, &[offset_of(TOPIC, 0, 7)]));
+    assert_eq!([10, 20].map(|day| host.offsets_on_day(day)), [1, 1]);
+    let restore = after_restore(&host.state(), &|_| 7).unwrap();
+    assert_eq!(host.offsets_after(&restore), 1);
+    host.fail_over();
+    assert_eq!(host.beat(brief("a", 1)), Err(25));
+    assert_eq!(host.beat(complete("a", 0, &[])), Ok((3, Some(vec![0, 1, 2, 3]))));
+    host.beat(brief("a", -1)).unwrap();
+    assert_eq!([30, 36, 38].map(|day| host.offsets_on_day(day)), [1, 1, 0]);
 }
 
 #[test]

@@ -220,7 +220,7 @@ impl World {
         let id = &process.client.identity.member;
         for partition in process.client.owned.difference(&before) {
             process.handovers.insert(*partition, handover);
-            if self.record.member(id).is_some() {
+            if is_member(&process.client, &self.record) {
                 self.owners.insert(*partition, (handover, id.clone()));
             }
         }
@@ -321,15 +321,9 @@ impl World {
         self.send(ticket, Request::Commit { from, generation, partitions, is_retry: false });
     }
 
-    /// A client that was removed may still read, but cannot commit. A classic group also goes on without a static member that
-    /// misses a rebalance, and keeps it.
     fn check_owners(&self) -> Checked {
         let clients = self.processes.iter().map(|process| &process.client);
-        let members = clients.filter(|client| {
-            let may_be_left_behind = client.is_classic && client.identity.instance.is_some();
-            self.record.member(&client.identity.member).is_some()
-                && (!may_be_left_behind || client.epoch == self.record.header.generation)
-        });
+        let members = clients.filter(|client| is_member(client, &self.record));
         let mut owned = Numbers::new();
         match members.flat_map(|client| &client.owned).find(|number| !owned.insert(**number)) {
             Some(number) => Err(format!("two members own partition {number}: {}", self.describe())),
@@ -359,6 +353,14 @@ impl World {
         let clients: Vec<_> = self.processes.iter().map(|process| &process.client).collect();
         format!("at {} ms, {clients:?} in {:?}", self.now_ms, self.record)
     }
+}
+
+/// A client that was removed may still read, but cannot commit. So may a static member that a classic rebalance has left behind.
+fn is_member(client: &Client, record: &Record) -> bool {
+    let Some(member) = record.member(&client.identity.member) else { return false };
+    let has_epochs = record.header.uses_consumer_protocol();
+    let generation = if has_epochs { member.membership.epoch } else { record.header.generation };
+    !client.is_classic || client.identity.instance.is_none() || client.epoch == generation
 }
 
 fn search(seeds: std::ops::Range<u64>) {
