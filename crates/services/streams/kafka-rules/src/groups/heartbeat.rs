@@ -228,6 +228,8 @@ impl Group {
         if let Some(matched) = heartbeat.matches_of(&session.member.membership.subscription.pattern)
         {
             session.matched_as_of = Some((matched.version, now_ms));
+            // Its target may have topics that it was only expected to match.
+            self.planned_for = None;
         }
         self.plan(id, topics)?;
         self.reconcile(id, owned.as_ref(), topics, now_ms);

@@ -12,6 +12,7 @@ use super::membership::{Partitions, Subscription, by_topic};
 use super::subscription::{CONSUMER, encode_assignment};
 use super::{Header, Member, State};
 use crate::topics::Topics;
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 use synod_kafka_wire::ErrorCode;
 use synod_partitions::PartitionId;
@@ -37,8 +38,14 @@ fn record_bytes(member: &Member, target: &Partitions, topics: &Topics) -> usize 
     member.base_bytes() + member.metadata.len() + member.membership.base_bytes() + leaving + wanted
 }
 
-fn subscriber<'a>(member: &'a Member, topics: &Topics) -> Subscriber<'a> {
-    let existing = member.membership.subscription.topics().filter_map(|name| topics.by_name(name));
+/// `expected` are further topics that its pattern is about to match.
+fn subscriber<'a>(
+    member: &'a Member,
+    expected: Option<&BTreeSet<String>>,
+    topics: &Topics,
+) -> Subscriber<'a> {
+    let names = member.membership.subscription.topics().chain(expected.into_iter().flatten());
+    let existing = names.filter_map(|name| topics.by_name(name));
     let counted = existing.map(|topic| (topic.id, topic.partitions.len() as u32));
     Subscriber { topics: counted.collect(), previous: &member.membership.target }
 }
@@ -125,6 +132,30 @@ impl Group {
         }
     }
 
+    /// The targets of the members, in the order of their ids.
+    ///
+    /// A member's pattern is matched at its own heartbeat. Until then it is expected to match what another member has just found
+    /// with the same pattern, or the first of them would get a whole new topic. It hears of no partition before its own search.
+    fn targets(&self, requester: &str, assignor: Assignor, topics: &Topics) -> Vec<Partitions> {
+        let is_current = |session: &Session| {
+            session.member.id == requester
+                || session.matched_as_of.is_some_and(|(version, _)| version == topics.version())
+        };
+        let current = self.sessions.values().filter(|session| is_current(session));
+        let current = current.map(|session| &session.member.membership.subscription);
+        let found: BTreeMap<_, _> = current.map(|it| (&it.pattern, &it.matched)).collect();
+        let mut sessions: Vec<(usize, &Session)> = self.sessions.values().enumerate().collect();
+        // A static member keeps its place when it returns with another id.
+        sessions.sort_by_key(|&(_, it)| (it.member.instance.is_none(), &it.member.instance));
+        let subscribers = sessions.iter().map(|(_, session)| {
+            let expected = found.get(&session.member.membership.subscription.pattern).copied();
+            subscriber(&session.member, expected.filter(|_| !is_current(session)), topics)
+        });
+        let assigned = assignor.assign(&subscribers.collect::<Vec<_>>());
+        let by_id: BTreeMap<_, _> = sessions.iter().map(|(place, _)| place).zip(assigned).collect();
+        by_id.into_values().collect()
+    }
+
     /// Computes the targets during a request of the member `id`, unless the members and the topics are as they were the last time.
     /// If the record has no room for them, that member loses its subscription, so that the others can go on.
     pub(super) fn plan(&mut self, id: &str, topics: &Topics) -> Result<(), ErrorCode> {
@@ -132,20 +163,16 @@ impl Group {
             return Ok(());
         }
         let assignor = self.assignor();
-        let mut members: Vec<_> = self.sessions.values_mut().map(|it| &mut it.member).collect();
-        // A static member keeps its place when it returns with another id.
-        members.sort_by_cached_key(|member| (member.instance.is_none(), member.instance.clone()));
-        let subscribers: Vec<_> = members.iter().map(|member| subscriber(member, topics)).collect();
-        let targets = assignor.assign(&subscribers);
-        let sizes =
-            members.iter().zip(&targets).map(|(it, target)| record_bytes(it, target, topics));
+        let targets = self.targets(id, assignor, topics);
+        let planned = self.sessions.values().zip(&targets);
+        let sizes = planned.map(|(session, target)| record_bytes(&session.member, target, topics));
         if sizes.sum::<usize>() > RECORD_BYTES_MAX {
             self.session(id).member.membership.subscription = Subscription::default();
             self.raise_epoch();
             return Err(ErrorCode::GROUP_MAX_SIZE_REACHED);
         }
         let mut has_moved = false;
-        for (member, target) in members.into_iter().zip(targets) {
+        for (Session { member, .. }, target) in self.sessions.values_mut().zip(targets) {
             has_moved |= member.membership.target != target;
             member.membership.target = target;
         }

@@ -200,6 +200,28 @@ fn the_host_searches_for_a_pattern_whenever_the_topics_change() {
 }
 
 #[test]
+fn a_new_topic_is_shared_at_once_but_only_among_those_who_find_it() {
+    let searching = |id: &str, epoch, version, names: &[&str]| {
+        let mut heartbeat = complete(id, epoch, &[]);
+        heartbeat.request.subscribed_topic_names = None;
+        heartbeat.request.subscribed_topic_regex = Some(".".to_owned());
+        let names = names.iter().map(|name| (*name).to_owned()).collect();
+        Heartbeat {
+            matched: Some(Matched { pattern: ".".to_owned(), version, names }),
+            ..heartbeat
+        }
+    };
+    let mut host = Host::new();
+    host.beat(searching("a", 0, 0, &[])).unwrap();
+    host.beat(searching("b", 0, 0, &[])).unwrap();
+    set_partitions(&mut host.log, "t", 4);
+    assert_eq!(host.beat(searching("a", 1, 1, &["t"])), Ok((3, Some(vec![0, 2]))));
+    // The user of `b` may not see it.
+    assert_eq!(host.beat(searching("b", 2, 1, &[])), Ok((4, Some(vec![]))));
+    assert_eq!(host.beat(brief("a", 3)), Ok((4, Some(vec![0, 1, 2, 3]))));
+}
+
+#[test]
 fn a_subscription_that_is_too_large_harms_no_other_member() {
     let mut host = Host::with_consumer();
     let mut huge = complete("b", 0, &[]);
