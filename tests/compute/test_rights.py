@@ -6,7 +6,7 @@ import pytest
 
 from tests.compute.test_limits import COUNT
 from tests.compute.tools import add_user, expect_refusal, sql, store
-from tests.files.buckets import BY_DEFAULT, Bucket, statement
+from tests.files.buckets import BY_DEFAULT, Bucket, conditional, statement
 from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect
 from tests.harness.cluster import BUCKET, REFUSED, Cluster, User
 from tests.harness.run import Run
@@ -102,6 +102,22 @@ def test_settings(run: Run) -> None:
         for denied in (total, f"COPY (SELECT 1 AS one) TO '{OWN}other/' STORED AS CSV"):
             ended = cluster.attempt("sql", denied)
             expect(ended.returncode == REFUSED and "policy" in ended.stderr, f"{denied}: {ended}")
+
+
+def test_policy_conditions(run: Run) -> None:
+    """A query has the address and the TLS of its client, whichever node runs it."""
+    with run.cluster(has_tls=True) as cluster:
+        bucket, select = Bucket(cluster.gateway("n1"), BUCKET), f"SELECT * FROM '{OWN}words/'"
+        denial = statement("Deny", "*", "s3:*", f"{BUCKET}/*")
+        here = {"aws:SourceIp": "127.0.0.0/8"}
+        bucket.try_policy(conditional(denial, {"Bool": {"aws:SecureTransport": "false"}}),
+                          conditional(denial, {"NotIpAddress": here})).expect(204, "a policy")
+        cluster.run("sql", f"COPY (SELECT 'text' AS word) TO '{OWN}words/' STORED AS PARQUET")
+        for member in cluster.members:
+            expect(cluster.read("sql", select, at=member) == [{"word": "text"}], "the table has other rows")
+        bucket.try_policy(conditional(denial, {"IpAddress": here})).expect(204, "a policy")
+        ended = cluster.attempt("sql", select)
+        expect(ended.returncode == REFUSED and "policy" in ended.stderr, f"{select}: {ended}")
 
 
 @pytest.mark.smoke

@@ -6,6 +6,7 @@ import hashlib
 import hmac
 import json
 import time
+from collections.abc import Mapping
 from xml.etree import ElementTree
 
 from tests.harness.cluster import DAY_SECONDS
@@ -48,6 +49,10 @@ def expiry(days: int) -> str:
 
 def statement(effect: str, user: str, action: str, resource: str) -> dict[str, object]:
     return {"Effect": effect, "Principal": {"AWS": user}, "Action": action, "Resource": f"arn:aws:s3:::{resource}"}
+
+
+def conditional(plain: dict[str, object], condition: Mapping[str, object]) -> dict[str, object]:
+    return {**plain, "Condition": condition}
 
 
 @dataclasses.dataclass(frozen=True)

@@ -14,7 +14,7 @@ from tests.files.buckets import Bucket
 from tests.files.clients import BUILD, SOURCES, python_programs, settings
 from tests.files.test_rights import add_user, follow
 from tests.files.test_settings import secure_cluster
-from tests.harness.checks import expect
+from tests.harness.checks import eventually, expect
 from tests.harness.cluster import BUCKET, ROOT_USER, Cluster
 from tests.harness.installs import conda_program
 from tests.harness.paths import TESTS
@@ -96,6 +96,7 @@ def test_mc(cluster: Cluster) -> None:
         printed = output_of([program, *words.split()], environment, cwd=cluster.directory)
         expect(shows in printed, f"`mc {words}` prints {printed}")
 
+    mc("ready s", "is ready")
     mc("mb s/media")
     mc("version enable s/media")
     mc("version info s/media", "enabled")
@@ -117,6 +118,9 @@ def test_mc(cluster: Cluster) -> None:
     mc("ilm rule add --expire-days 30 --prefix logs/ --tags kind=draft s/media")
     mc("ilm rule add --noncurrent-expire-days 7 --expire-delete-marker s/media")
     mc("ilm rule ls s/media", "logs/")
+    mc("cp --tags kind=draft --storage-class REDUCED_REDUNDANCY ca.pem s/media/logs/file")
+    mc("stat s/media/logs/file", "Expiration")
+    mc("ls s/media/logs/", "REDUCED_REDUNDANCY")
     mc("ilm rule rm --all --force s/media")
     mc("rb --force s/media")
     mc("mb --with-lock s/vault")
@@ -143,6 +147,33 @@ def test_opentofu(cluster: Cluster, tmp_path: pathlib.Path) -> None:
     states = [bucket.get(it.key, versionId=it.id) for it in bucket.versions() if it.key == "main.tfstate"]
     expect(any(b'"first"' in it for it in states) and bucket.gateway.names("state") == ["main.tfstate"],
            f"the bucket has {bucket.versions()}")
+
+
+def test_health_paths(run: Run) -> None:
+    """MinIO's paths need no login, and follow the node's readiness. Signed requests reach the bucket `minio`."""
+    with run.cluster() as cluster:
+        cluster.enable_authentication()
+        bucket = Bucket(cluster.gateway("n1"), "minio").create()
+
+        def expect_statuses(ready: int) -> None:
+            for path, status in (("live", 200), ("ready", ready), ("cluster", ready), ("cluster/read", ready)):
+                bucket.get_anonymously(f"health/{path}").expect(status, f"the path {path}")
+
+        bucket.put("health/live", b"text")
+        expect(bucket.get("health/live") == b"text", "the path hides an object")
+        eventually(lambda: expect_statuses(ready=200))
+        bucket.gateway.begin_unsigned("HEAD", "/minio/health/live").response().expect(200, "a head")
+        bucket.get_anonymously("health/cluster?maintenance=true").expect(501, "the question whether it may stop")
+        cluster.kill("n2", "n3")
+        eventually(lambda: expect_statuses(ready=503))
+        cluster.start("n2", "n3")
+        eventually(lambda: expect_statuses(ready=200))
+
+
+@pytest.mark.parametrize("function", ["storage_classes", "expiration", "multipart_checksums"])
+def test_as_on_aws(cluster: Cluster, function: str) -> None:
+    """boto3 sees the headers and elements that AWS has for these features."""
+    call(cluster, "boto3", function, BUCKET)
 
 
 @pytest.mark.parametrize(("requirements", "function"), [("boto3", "whole_bucket"), ("others", "s3fs_versions")])

@@ -1,0 +1,150 @@
+"""The conditions and the variable of policies, on every path to objects. `compute/test_rights.py` has SQL."""
+
+import contextlib
+import dataclasses
+import http.client
+import json
+import urllib.parse
+from collections.abc import Iterator, Mapping
+
+import pytest
+
+from tests.files.buckets import Bucket, conditional, post, statement
+from tests.files.test_applications import call
+from tests.files.test_rights import add_user, follow
+from tests.hadoop.webhdfs import webhdfs
+from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect
+from tests.harness.cluster import BUCKET, CLIENT_PORT, REFUSED, ROOT_USER, Cluster
+from tests.harness.processes import started
+from tests.harness.run import Run
+from tests.harness.s3 import Exchange, Fields, Gateway, Response
+
+HERE, ELSEWHERE = {"aws:SourceIp": "127.0.0.0/8"}, {"aws:SourceIp": ["192.0.2.0/24", "2001:db8::/32"]}
+WITHOUT_TLS = {"Bool": {"aws:SecureTransport": "false"}}
+# What a client may claim, or a proxy report.
+FORWARDED = {"x-forwarded-for": "127.0.0.1", "x-forwarded-proto": "https"}
+PROXY_HOST = "127.0.2.99"
+
+
+@contextlib.contextmanager
+def node(run: Run, has_tls: bool) -> Iterator[Cluster]:
+    with run.cluster(size=1, has_tls=has_tls, ports=("s3", "webhdfs")) as cluster:
+        cluster.enable_authentication()
+        cluster.run("files", "bucket", BUCKET, "--public-access=allowed")
+        yield cluster
+
+
+def deny(cluster: Cluster, condition: Mapping[str, object]) -> None:
+    denial = conditional(statement("Deny", "*", "s3:*", f"{BUCKET}/*"), condition)
+    Bucket(cluster.gateway("n1"), BUCKET).try_policy(denial).expect(204, "a policy")
+
+
+def to_client_port(cluster: Cluster, method: str, path: str, body: str, headers: Fields) -> Response:
+    host = f"{cluster.host('n1')}:{CLIENT_PORT}"
+    connection = (http.client.HTTPSConnection(host, timeout=TIMEOUT_SECONDS, context=cluster.tls) if cluster.tls
+                  else http.client.HTTPConnection(host, timeout=TIMEOUT_SECONDS))
+    head = {"host": host, "content-length": str(len(body)), **headers}
+    return Exchange(connection, method, path, head).send([body.encode()]).response()
+
+
+def console_status(cluster: Cluster, headers: Fields) -> int:
+    page = f"/console/file?bucket={BUCKET}&key=file"
+    origin = f"{'https' if cluster.tls else 'http'}://{cluster.host('n1')}:{CLIENT_PORT}"
+    login = urllib.parse.urlencode({"name": ROOT_USER[0], "password": ROOT_USER[1]})
+    cookie = to_client_port(cluster, "POST", page, login, {"origin": origin}).headers["set-cookie"].partition(";")[0]
+    return to_client_port(cluster, "GET", page, "", {"cookie": cookie, **headers}).status
+
+
+def json_commit_status(cluster: Cluster, headers: Fields) -> int:
+    login = json.dumps({"name": ROOT_USER[0], "password": ROOT_USER[1]})
+    token = json.loads(to_client_port(cluster, "POST", "/v3/auth/authenticate", login, {}).body)["token"]
+    commit = json.dumps({"operations": [{"delete_file": {"file": {"bucket": BUCKET, "key": "absent"}}}]})
+    path = "/v3/synod/transactions/commit"
+    return to_client_port(cluster, "POST", path, commit, {"authorization": token, **headers}).status
+
+
+def expect_every_path(cluster: Cluster, presigned: str, is_allowed: bool) -> None:
+    bucket, other = Bucket(cluster.gateway("n1"), BUCKET), Bucket(cluster.gateway("n1"), "other")
+    web = webhdfs(cluster, "n1").with_key(cluster.key)
+    statuses = {
+        "get": bucket.request("GET", "file").status,
+        "put": bucket.request("PUT", "new", b"text").status,
+        "copy": other.request("PUT", "copy", headers={"x-amz-copy-source": f"{BUCKET}/file"}).status,
+        "presigned URL": follow(bucket.gateway, "GET", presigned).status,
+        "form": post(bucket, {}, b"text").status,
+        "WebHDFS": web.request("OPEN", f"/{BUCKET}/file").status,
+        "console": console_status(cluster, {}),
+        "JSON": json_commit_status(cluster, {}),
+    }
+    expect(all(it in ((200, 204) if is_allowed else (403,)) for it in statuses.values()), f"{statuses}")
+    for words in (("files", "get", f"{BUCKET}/file", "-"), ("txn", f"--then=del s3://{BUCKET}/absent")):
+        ended = cluster.attempt(*words)
+        expect(ended.returncode == (0 if is_allowed else REFUSED), f"{ended}")
+
+
+@pytest.mark.parametrize("has_tls", [False, True], ids=["plain", "tls"])
+def test_every_path(run: Run, has_tls: bool) -> None:
+    """A denial by address or by TLS holds for every protocol, and spares those who meet its condition."""
+    with node(run, has_tls) as cluster:
+        Bucket(cluster.gateway("n1"), BUCKET).put("file", b"text")
+        Bucket(cluster.gateway("n1"), "other").create()
+        presigned = call(cluster, "boto3", "presigned_url", BUCKET)
+        cases: list[tuple[Mapping[str, object], bool]] = [
+            (WITHOUT_TLS, has_tls), ({"IpAddress": HERE}, False), ({"NotIpAddress": ELSEWHERE}, False),
+            ({"NotIpAddress": HERE}, True)]
+        for condition, is_allowed in cases:
+            deny(cluster, condition)
+            expect_every_path(cluster, presigned, is_allowed)
+        statuses = [console_status(cluster, FORWARDED), json_commit_status(cluster, FORWARDED)]
+        expect(statuses == [403, 403], f"the address of a proxy counts as that of its client: {statuses}")
+
+
+def test_proxy(run: Run) -> None:
+    """A client gains nothing from the address of `synod proxy`, or from claiming to be behind a proxy."""
+    with node(run, has_tls=False) as cluster:
+        direct = Bucket(cluster.gateway("n1"), BUCKET)
+        direct.put("file", b"text")
+        proxied = Bucket(dataclasses.replace(direct.gateway, host=PROXY_HOST), BUCKET)
+        port = direct.gateway.port
+        flags = [f"--listen={PROXY_HOST}:{port}", f"--servers={direct.gateway.host}:{port}"]
+        with started([cluster.synod, "proxy", *flags], cluster.directory / "proxy.log"):
+            eventually(lambda: proxied.get("file"))
+            public = conditional(statement("Allow", "*", "s3:GetObject", f"{BUCKET}/*"), {"IpAddress": HERE})
+            direct.try_policy(public).expect(204, "a policy")
+            direct.get_anonymously("file").expect(200, "a get from an allowed address")
+            proxied.get_anonymously("file").expect(403, "a get from the proxy's address")
+            deny(cluster, {"IpAddress": ELSEWHERE})
+            direct.get("file")
+            proxied.request("GET", "file").expect(403, "a get that may come from a denied address")
+        deny(cluster, WITHOUT_TLS)
+        direct.request("GET", "file", headers=FORWARDED).expect(403, "a get that claims to have TLS")
+
+
+def listing(gateway: Gateway, prefix: str) -> int:
+    return gateway.request("GET", BUCKET, query={"list-type": "2", "prefix": prefix}).status
+
+
+def test_home_directories(run: Run) -> None:
+    """One policy gives each user a directory, until the user's key is deleted."""
+    with node(run, has_tls=False) as cluster:
+        root = Bucket(cluster.gateway("n1"), BUCKET)
+        ann, bob = (Bucket(add_user(cluster, name, "read", "--files=other"), BUCKET) for name in ("ann", "bob"))
+        home = "home/${aws:username}/*"
+        lists = conditional(statement("Allow", "*", "s3:ListBucket", BUCKET), {"StringLike": {"s3:prefix": home}})
+        root.try_policy(statement("Allow", "*", "s3:*Object", f"{BUCKET}/{home}"), lists).expect(204, "a policy")
+        ann.put("home/ann/diary", b"text")
+        expect(ann.get("home/ann/diary") == b"text", "the file has other bytes")
+        statuses = [listing(ann.gateway, prefix) for prefix in ("home/ann/", "home/bob/", "home/", "")]
+        expect(statuses == [200, 403, 403, 403], f"the listings get {statuses}")
+        bob.request("GET", "home/ann/diary").expect(403, "a get in another's directory")
+        copy = {"x-amz-copy-source": f"{BUCKET}/home/ann/diary"}
+        bob.request("PUT", "home/bob/copy", headers=copy).expect(403, "a copy from another's directory")
+        ann.get_anonymously("home/ann/diary").expect(403, "a get without a login")
+        for user, status in ((ann, 200), (bob, 403)):
+            web = webhdfs(cluster, "n1").with_key(user.gateway.key)
+            web.request("OPEN", f"/{BUCKET}/home/ann/diary").expect(status, "a get through WebHDFS")
+        rename = f"--then=mv s3://{BUCKET}/home/ann/diary s3://{BUCKET}/home/{{}}/moved"
+        cluster.is_refused("txn", rename.format("bob"), user=("bob", ROOT_USER[1]))
+        cluster.run("txn", rename.format("ann"), user=("ann", ROOT_USER[1]))
+        cluster.run("user", "key", "delete", ann.gateway.key.id)
+        ann.request("GET", "home/ann/moved").expect(403, "a get with a deleted key")
