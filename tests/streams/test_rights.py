@@ -10,17 +10,20 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
+import pytest
+
 from tests.harness.checks import TIMEOUT_SECONDS, Failed, eventually, expect
 from tests.harness.cluster import ROOT_USER, Cluster
+from tests.harness.paths import ROOT
 from tests.harness.processes import free_ports
 from tests.harness.run import Run
 from tests.streams import wire
 from tests.streams.clients import Target, consume, consumer, produce
 from tests.streams.installs import library
 from tests.streams.kafka import kafka_tools, properties
-from tests.streams.nodes import streams_cluster
+from tests.streams.nodes import streams_cluster, streams_nodes
 
-MECHANISMS = ("PLAIN", "SCRAM-SHA-256")
+MECHANISMS = ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512")
 # SCRAM escapes two of the characters of this name.
 ANN = ("ann=a,b", "p&ss w=rd,é")
 SASL_HANDSHAKE, SASL_AUTHENTICATE = 17, 36
@@ -97,7 +100,7 @@ def kcat(client: Target, *words: str) -> subprocess.CompletedProcess[str]:
 
 
 def test_logins(run: Run) -> None:
-    """Real clients log in over TLS with both mechanisms; a wrong password and an unknown user look the same."""
+    """Real clients log in over TLS with each mechanism; a wrong password and an unknown user look the same."""
     with streams_cluster(run, has_tls=True) as cluster:
         add_user(cluster, ANN, "readwrite --topic=t-*", "readwrite --consumer-group=g-*")
         cluster.enable_authentication()
@@ -116,6 +119,36 @@ def test_logins(run: Run) -> None:
         expect_audited(cluster, "kafka/Metadata", "", result="refused", reason="no login")
         for log in [*cluster.directory.glob("n?.log"), *cluster.directory.glob("n?/audit.log")]:
             expect("p&ss" not in log.read_text(), f"{log} has the password")
+
+
+@pytest.mark.consensus("raft")
+def test_earlier_passwords(run: Run) -> None:
+    """SCRAM-SHA-512 and chosen access keys need cluster version 5. The former also needs a new password."""
+    def expect_only_older_mechanisms() -> None:
+        refused = kcat(target(cluster, ANN, "SCRAM-SHA-512"), "-L", "-m2")
+        expect(refused.returncode != 0 and "synod user passwd" in refused.stderr, f"SCRAM-SHA-512: {refused}")
+        for mechanism in ("PLAIN", "SCRAM-SHA-256"):
+            expect(kcat(target(cluster, ANN, mechanism), "-L").returncode == 0, f"{mechanism} fails")
+
+    with streams_nodes(run, size=1) as cluster:
+        subprocess.run(["tar", "-xzf", ROOT / "crates/app/synod/tests/golden/version-4.tar.gz"], cwd=cluster.directory,
+                       check=True)
+        peer = "http://127.0.0.1:23801"
+        cluster.own_flags["n1"] = [f"--initial-cluster=n1={peer}", f"--initial-advertise-peer-urls={peer}"]
+        cluster.start("n1")
+        add_user(cluster, ANN)
+        cluster.enable_authentication()
+        expect_only_older_mechanisms()
+        expect_audited(cluster, "kafka/SaslAuthenticate", f"name={ANN[0]}",
+                       reason="the stored password has no keys for SCRAM-SHA-512: set it again")
+        choose_key = ("user", "key", "create", ANN[0], "--id=test", "--secret-file=password")
+        expect("synod cluster upgrade" in cluster.attempt(*choose_key).stderr, "version 4 has a chosen key")
+
+        eventually(lambda: cluster.run("cluster", "upgrade"))
+        expect_only_older_mechanisms()
+        cluster.run("user", "passwd", ANN[0], "--new-password-file=password")
+        expect(kcat(target(cluster, ANN, "SCRAM-SHA-512"), "-L").returncode == 0, "the new password lacks its keys")
+        cluster.run(*choose_key)
 
 
 def test_certificates(run: Run) -> None:

@@ -8,14 +8,28 @@ from tests.harness.s3 import AccessKey
 from tests.swarming.parts import Procedure
 from tests.swarming.world import World
 
+CHOSEN_KEYS_VERSION = 5
+
+
+def create_key(world: World, user: str, chance: random.Random) -> AccessKey:
+    """Half of the keys have a chosen id and secret, if the cluster's version allows that."""
+    is_chosen = chance.random() < 0.5
+    if not is_chosen or world.admin.run("cluster", "status")["version"] < CHOSEN_KEYS_VERSION:
+        created = world.admin.run("user", "key", "create", user)
+        return AccessKey(created["access_key_id"], created["secret_access_key"])
+    key = AccessKey(f"chosen-{chance.randbytes(4).hex()}", chance.randbytes(16).hex())
+    file = world.scratch / f"{key.id}.secret"
+    file.write_text(key.secret)
+    world.admin.run("user", "key", "create", user, f"--id={key.id}", f"--secret-file={file}")
+    return key
+
 
 class RotateKeys(Procedure):
     def run(self, world: World, chance: random.Random, faults_over: threading.Event) -> None:
         cluster = world.cluster
         if cluster.user:
-            created = world.admin.run("user", "key", "create", cluster.user[0])
             old_id = cluster.key.id
-            cluster.key = AccessKey(created["access_key_id"], created["secret_access_key"])
+            cluster.key = create_key(world, cluster.user[0], chance)
             world.admin.attempt("user", "key", "delete", old_id)
 
         file = cluster.directory / MASTER_KEY_FILE
