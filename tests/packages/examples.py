@@ -27,10 +27,13 @@ API_PORT, STORE_PORT = 6443, 2379
 def tools() -> dict[str, pathlib.Path]:
     server = conda_program(TOOLS, "kube-apiserver", KUBERNETES_VERSION, "kubernetes-server")
     return {
-        "compose": conda_program(TOOLS, "docker-compose", "5.5.1"),
         "kubectl": conda_program(TOOLS, "kubectl", KUBERNETES_VERSION, "kubernetes-client"),
         "server": server, "controllers": server.with_name("kube-controller-manager"),
     }
+
+
+def compose_program() -> pathlib.Path:
+    return conda_program(TOOLS, "docker-compose", "5.5.1")
 
 
 def helm() -> pathlib.Path:
@@ -38,7 +41,7 @@ def helm() -> pathlib.Path:
 
 
 def compose(image: Image, directory: pathlib.Path) -> list[Container]:
-    project = json.loads(output_of([tools()["compose"], "--file", EXAMPLES / "compose.yaml", "config",
+    project = json.loads(output_of([compose_program(), "--file", EXAMPLES / "compose-cluster.yaml", "config",
                                     "--format=json"]))
     containers = []
     for name, service in project["services"].items():
