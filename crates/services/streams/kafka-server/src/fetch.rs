@@ -125,7 +125,7 @@ fn place(
 ) -> Result<(PartitionId, GroupId), ErrorCode> {
     // A client can create such a topic, but it stays empty: a lag monitor would report no lag.
     if topic.as_ref().is_ok_and(|topic| is_internal(&topic.name)) {
-        return Err(ErrorCode::INVALID_TOPIC_EXCEPTION);
+        return Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED);
     }
     call.partition(topic, index).map_err(|error| retriable(error.code))
 }

@@ -127,8 +127,8 @@ async fn find(
     }
     check_name(name).map_err(|error| error.code)?;
     if is_internal(name) {
-        // Consumers would wait for an unknown topic, and lag monitors would report no lag.
-        return Err(ErrorCode::INVALID_TOPIC_EXCEPTION);
+        // A lag monitor must fail. Java's consumer waits for an unknown topic, and librdkafka's also for an invalid one.
+        return Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED);
     }
     let right = [TopicUse::Write, TopicUse::Manage]
         .into_iter()
