@@ -9,11 +9,22 @@ import ssl
 import subprocess
 import sys
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 import pytest
 
-from synod import AlreadyCommitted, Client, Commit, ConditionFailed, Refused, Transaction, Unavailable, Unknown
+from synod import (
+    AlreadyCommitted,
+    Client,
+    Commit,
+    ConditionFailed,
+    Message,
+    Refused,
+    Transaction,
+    Unavailable,
+    Unknown,
+    consume,
+)
 from tests.files.buckets import Bucket
 from tests.harness.checks import in_parallel, wait_for
 from tests.harness.cluster import ROOT_USER, Cluster
@@ -21,6 +32,7 @@ from tests.harness.installs import run_outside
 from tests.harness.paths import ROOT
 from tests.harness.run import Run
 from tests.sagas.api import send
+from tests.streams.installs import library
 from tests.transactions.topics import ALL_PORTS, add_user, client
 
 
@@ -30,14 +42,15 @@ def increment(txn: Transaction) -> int:
 
 
 @contextlib.contextmanager
-def lossy(cluster: Cluster, losses: list[str]) -> Iterator[Client]:
-    """A client whose next commits lose their `request` or their `response`."""
+def lossy(cluster: Cluster, losses: list[str], after_each: Callable[[], object] = lambda: None) -> Iterator[Client]:
+    """A client whose next commits lose their `request` or their `response`. `after_each` runs before each response."""
     class Relay(http.server.BaseHTTPRequestHandler):
         def do_POST(self) -> None:
             body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
             loss = losses.pop(0) if losses and self.path.endswith("commit") else None
             if loss != "request":
                 status, text = send(f"http://{cluster.addresses()[0]}{self.path}", body, {}, None)
+            after_each()
             if not loss:
                 self.wfile.write(f"HTTP/1.0 {status} -\r\n\r\n{text}".encode())
 
@@ -59,16 +72,19 @@ def test_the_order_service_of_the_guide(run: Run) -> None:
         cluster.enable_authentication()
         cluster.run("topic", "create", "orders")
         cluster.run("put", "stock/bolt", "1")
-        Bucket(cluster.gateway("n1"), "shop").create().put("new/42.pdf", b"invoice")
+        shop = Bucket(cluster.gateway("n1"), "shop").create()
+        for order in (0, 42, 43):
+            shop.put(f"new/{order}.pdf", b"invoice")
         variables = {"PYTHONPATH": str(run.directory / "site"), "SYNOD_ENDPOINTS": cluster.addresses()[0],
                      "SYNOD_USER": ":".join(ROOT_USER), "SYNOD_CACERT": str(cluster.directory / "ca.pem")}
         with subprocess.Popen([sys.executable, examples / "service.py"], env=os.environ | variables) as service:
             try:
                 wait_for("the service listens", lambda: send("http://127.0.0.1:8000/0/nut", {}, {}, None)[0] == 409)
-                statuses = [send(f"http://127.0.0.1:8000/{it}/bolt", {}, {}, None)[0] for it in (41, 42, 42, 43)]
+                paths = ("41/bolt", "42/bolt", "42/bolt", "42/nut", "43/bolt")
+                statuses = [send(f"http://127.0.0.1:8000/{path}", {}, {}, None)[0] for path in paths]
             finally:
                 service.kill()
-        assert statuses == [400, 201, 200, 409]
+        assert statuses == [400, 201, 200, 400, 409]
         assert cluster.run("consume", "orders", "--to-end") == "bolt\n"
         assert cluster.run("txn", "--outcome=order-42") == "committed\n"
 
@@ -96,6 +112,73 @@ def test_unknown_outcomes(run: Run) -> None:
         with pytest.raises(Refused, match="another commit"):
             synod.commit(Commit().put("n", "9"), id="b")
         assert synod.get("n") == b"3"
+
+
+def test_an_id_belongs_to_one_fingerprint(run: Run) -> None:
+    losses = ["response"]
+    with run.etcd_cluster(size=1) as cluster, lossy(cluster, losses) as synod:
+        assert synod.run(increment, id="a", fingerprint="1 bolt") == 1 and synod.outcome("a")
+        for fingerprint in (b"1 bolt", None):
+            with pytest.raises(AlreadyCommitted):
+                synod.run(increment, id="a", fingerprint=fingerprint)
+        for fingerprint in (b"2 bolts", b""):
+            with pytest.raises(Refused, match="another fingerprint"):
+                synod.run(increment, id="a", fingerprint=fingerprint)
+        with pytest.raises(ValueError, match="belongs to an id"):
+            synod.run(increment, fingerprint="1 bolt")
+        assert synod.get("n") == b"1"
+
+
+def test_the_pages_of_a_prefix_show_one_moment(run: Run) -> None:
+    keys = [f"p/{number:04}".encode() for number in range(1100)]
+    compacts_once = threading.Event()
+    with run.etcd_cluster(size=1) as cluster, client(cluster) as synod:
+        for first in range(0, len(keys), 100):
+            synod.run(lambda txn: [txn.put(key, "0") for key in keys[first:first + 100]])
+        synod.commit(Commit().put("p0", "").put(b"p\xff\xff", "").put("q", ""))
+        assert list(synod.read_prefix(b"p\xff")) == [b"p\xff\xff"] and synod.read_prefix("none") == {}
+
+        def change_both_ends() -> None:
+            revision = synod.commit(Commit().increment(keys[0]).increment(keys[-1])).revision
+            if compacts_once.is_set():
+                compacts_once.clear()
+                send(f"http://{cluster.addresses()[0]}/v3/kv/compaction", {"revision": revision}, {}, None)
+
+        with lossy(cluster, [], change_both_ends) as disturbed:
+            found = disturbed.read_prefix("p/")
+            assert list(found) == keys and found[keys[0]].value == found[keys[-1]].value == b"0"
+            # The read begins again, after four requests in all.
+            compacts_once.set()
+            found = disturbed.read_prefix("p/")
+            assert list(found) == keys and found[keys[0]].value == found[keys[-1]].value == b"4"
+
+
+def test_a_consumer_processes_each_message_once(run: Run) -> None:
+    library("confluent_kafka")
+    losses, stop = ["response", "request", "", "response"], threading.Event()
+
+    def take(txn: Transaction, message: Message) -> None:
+        txn.increment("stock", -1, minimum=0)
+        txn.put("taken", (txn.get("taken") or b"") + (message.value or b""))
+        if message.headers == [("last", b"yes")]:
+            stop.set()
+
+    with run.cluster(ports=("kafka",), size=1) as cluster, lossy(cluster, losses) as synod:
+        cluster.run("topic", "create", "orders", "--partitions=1")
+        orders = Commit().increment("stock", 4)
+        for value in "abcdef":
+            orders.produce("orders", value, headers={"last": "yes"} if value == "f" else None)
+        client(cluster).commit(orders)
+        settings = {"bootstrap.servers": cluster.brokers(), "group.id": "takers"}
+
+        with pytest.raises(ConditionFailed, match="'stock'"):
+            consume(synod, "orders", take, settings, stop=stop)
+        assert synod.get("taken") == b"abcd" and not losses
+        synod.commit(Commit().increment("stock", 2))
+        consume(synod, ["orders"], take, settings, stop=stop)
+        assert (synod.get("taken"), synod.get("stock")) == (b"abcdef", b"0")
+        with pytest.raises(ValueError, match="enable.auto.commit"):
+            consume(synod, "orders", take, {**settings, "enable.auto.commit": "true"})
 
 
 @pytest.mark.smoke

@@ -5,24 +5,22 @@ import http.server
 import synod
 
 cluster = synod.Client()
-STATUSES: dict[type, int] = {synod.AlreadyCommitted: 200, LookupError: 409, synod.Refused: 400}
+STATUSES: dict[type, int] = {synod.AlreadyCommitted: 200, synod.ConditionFailed: 409, synod.Refused: 400}
 
 
 def place(txn: synod.Transaction, order: str, item: str) -> None:
-    stock = int(txn.get(f"stock/{item}") or 0)
-    if stock < 1:
-        raise LookupError(f"{item} is sold out")
-    txn.put(f"stock/{item}", str(stock - 1)).produce("orders", item, key=order)
+    txn.increment(f"stock/{item}", -1, minimum=0)
     txn.rename_file(f"s3://shop/new/{order}.pdf", f"s3://shop/invoices/{order}.pdf")
+    txn.produce("orders", item, key=order)
 
 
 class Orders(http.server.BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         order, _, item = self.path[1:].partition("/")
         try:
-            cluster.run(lambda txn: place(txn, order, item), id=f"order-{order}")
+            cluster.run(lambda txn: place(txn, order, item), id=f"order-{order}", fingerprint=item)
             self.send_response(201)
-        except (LookupError, synod.Error) as error:
+        except synod.Error as error:
             self.send_response(STATUSES.get(type(error), 503))
         self.end_headers()
 

@@ -2,8 +2,9 @@
 
 from synod._client import Client, Committed, KeyValue, Transaction
 from synod._commit import Commit, Key
+from synod._consumer import Message, consume
 from synod._errors import AlreadyCommitted, ConditionFailed, Error, Refused, Unavailable, Unknown
 from synod._items import Item
 
 __all__ = ["AlreadyCommitted", "Client", "Commit", "Committed", "ConditionFailed", "Error", "Item", "Key",
-           "KeyValue", "Refused", "Transaction", "Unavailable", "Unknown"]
+           "KeyValue", "Message", "Refused", "Transaction", "Unavailable", "Unknown", "consume"]

@@ -2,6 +2,7 @@
 
 import base64
 import dataclasses
+import hashlib
 import inspect
 import os
 import secrets
@@ -10,14 +11,20 @@ import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import NoReturn, Self, TypeVar
 
-from synod._commit import Commit, EncodedItem, Json, Key, key_json, split
-from synod._errors import AlreadyCommitted, ConditionFailed, Unavailable, Unknown
-from synod._gateway import Endpoint, Gateway, attempts
+from synod._commit import Commit, Data, EncodedItem, Json, Key, encoded, key_json, split, to_bytes
+from synod._endpoint import Endpoint
+from synod._environment import user_of_environment
+from synod._errors import AlreadyCommitted, ConditionFailed, Refused, Unavailable, Unknown
+from synod._gateway import COMMIT, OUTCOME, RANGE, READ, Gateway, attempts
 from synod._items import Attributes, Item, dumps, loads
 
 T = TypeVar("T")
 # The keys that record the outcomes of ids.
 IDS = "synod/commits/"
+# The keys of a prefix that one request reads: few requests, and with usual values a response below a megabyte.
+PAGE_KEYS_MAX = 1000
+# gRPC's codes.
+FAILED_PRECONDITION, OUT_OF_RANGE = 9, 11
 
 
 @dataclasses.dataclass(frozen=True)
@@ -47,12 +54,12 @@ class Client:
                  znode_digests: Sequence[str] = (), timeout: float = 30) -> None:
         """A user is a name and a password. `timeout` is for a call with its retries, in seconds.
 
-        Without `endpoints`, the variables SYNOD_ENDPOINTS, SYNOD_USER (NAME:PASSWORD) and SYNOD_CACERT apply.
+        Without `endpoints`, the variables SYNOD_ENDPOINTS, SYNOD_USER (NAME:PASSWORD, or NAME with
+        SYNOD_PASSWORD_FILE) and SYNOD_CACERT apply.
         """
         if endpoints is None:
             endpoints = os.environ.get("SYNOD_ENDPOINTS") or "127.0.0.1:2379"
-            name, _, password = os.environ.get("SYNOD_USER", "").partition(":")
-            user = user or ((name, password) if name else None)
+            user = user or user_of_environment()
             if not tls and (authority := os.environ.get("SYNOD_CACERT")):
                 tls = ssl.create_default_context(cafile=authority)
         urls = [it.strip() for it in (endpoints.split(",") if isinstance(endpoints, str) else endpoints) if it.strip()]
@@ -75,6 +82,21 @@ class Client:
         """Reads keys of any key spaces as of one moment."""
         return self.read_with_items(keys, ())[0]
 
+    def read_prefix(self, prefix: Data) -> dict[bytes, KeyValue]:
+        """Reads all keys of the default key space that begin with a prefix, as of one moment and in their order."""
+        if isinstance(prefix, tuple):
+            raise TypeError("only the default key space has prefixes here: read a team's on its port, with etcd's API")
+        _, start = split(prefix)
+        deadline = self._deadline()
+        for _ in attempts(deadline):
+            try:
+                return self._read_range(start or b"\0", _end_of_prefix(start), deadline)
+            except Refused as error:
+                # Otherwise a compaction has removed the revision of the first page.
+                if error.code != OUT_OF_RANGE:
+                    raise
+        raise Unavailable("compactions kept removing the revision at which the prefix was being read")
+
     def get_item(self, table: str, key: Attributes) -> Item | None:
         """Returns the item with this key; None if it does not exist."""
         return self.read_with_items((), [(table, key)])[1][0]
@@ -96,30 +118,37 @@ class Client:
         """
         if id_lifetime_seconds and id_lifetime_seconds <= 2 * self._timeout:
             raise ValueError("the lifetime of an id must be more than twice the timeout, or a retry could commit again")
-        return self._commit(commit, self._deadline(), "" if id is None else _checked(id), id_lifetime_seconds)
+        return self._commit(commit, self._deadline(), "" if id is None else _checked(id), id_lifetime_seconds,
+                            is_patient=id is None)
 
     def outcome(self, id: str) -> bool:
         """Returns whether the commit with this id has taken effect. Aborts it unless it has, so the result is final."""
-        answer = self._gateway.call("outcome", {"id": _checked(id)}, (), self._deadline(), repeats=True)
+        answer = self._gateway.call(OUTCOME, {"id": _checked(id)}, (), self._deadline(), repeats=True)
         return bool(answer.get("committed"))
 
-    def run(self, function: Callable[["Transaction"], T], *, id: str | None = None) -> T:
+    def run(self, function: Callable[["Transaction"], T], *, id: str | None = None,
+            fingerprint: Data | None = None) -> T:
         """Runs a function as one transaction, and returns its result. Its exceptions abort the transaction.
 
         The function runs again if anything it has read has changed, so it should have no other effects. With an id,
         it also runs again after an unknown outcome, and commits at most once: a later call raises `AlreadyCommitted`.
+
+        A `fingerprint`, such as the body of a request, says what the id is used for. If the id has committed with
+        another fingerprint, the call raises `Refused` instead.
         """
-        deadline, id_key = self._deadline(), None if id is None else IDS + _checked(id)
+        if id is None and fingerprint is not None:
+            raise ValueError("a fingerprint belongs to an id: give one")
+        deadline, run_id = self._deadline(), None if id is None else _RunId.of(id, fingerprint)
         # The result of each run that may have committed, by what it writes to the key of the id.
         in_doubt: dict[bytes, T] = {}
         try:
             for _ in attempts(deadline):
                 transaction = Transaction(self, deadline)
-                if id_key and (recorded := transaction.get(id_key)) is not None:
+                if run_id and (recorded := transaction.get(run_id.key)) is not None:
                     # No other run can commit any more.
                     results, in_doubt = in_doubt, {}
-                    return results[recorded] if recorded in results else _refuse_used_id(id_key, recorded)
-                for result in transaction._run(function, id_key, in_doubt):
+                    return results[recorded] if recorded in results else run_id.refuse(recorded)
+                for result in transaction._run(function, run_id, in_doubt):
                     return result
             raise Unavailable("other commits kept changing the keys of the transaction, or the cluster is down")
         except Exception as error:
@@ -147,18 +176,41 @@ class Client:
             return [], []
         wanted = [*map(key_json, keys), *({"item": it._asdict()} for it in items)]
         body = {"keys": wanted, "znode_digests": self._digests}
-        results = self._gateway.call("read", body, {split(key)[0] for key in keys}, deadline, repeats=True)["results"]
-        values = [KeyValue(base64.b64decode(it["kv"].get("value", "")), int(it["kv"]["mod_revision"])) if it else None
-                  for it in results[:len(keys)]]
+        results = self._gateway.call(READ, body, {split(key)[0] for key in keys}, deadline, repeats=True)["results"]
+        values = [_key_value(it["kv"]) if it else None for it in results[:len(keys)]]
         return values, results[len(keys):]
 
-    def _commit(self, commit: Commit, deadline: float, id: str = "", lifetime: int = 0) -> Committed:
+    def _read_range(self, start: bytes, end: bytes, deadline: float) -> dict[bytes, KeyValue]:
+        found: dict[bytes, KeyValue] = {}
+        revision = 0
+        while True:
+            body = {**encoded(key=start, range_end=end), "limit": PAGE_KEYS_MAX, "revision": str(revision)}
+            page = self._gateway.call(RANGE, body, (), deadline, repeats=True)
+            found.update((base64.b64decode(stored["key"]), _key_value(stored)) for stored in page.get("kvs", ()))
+            if not page.get("more"):
+                return found
+            revision = revision or int(page["header"]["revision"])
+            start = next(reversed(found)) + b"\0"
+
+    def _commit(self, commit: Commit, deadline: float, id: str = "", lifetime: int = 0, *,
+                is_patient: bool) -> Committed:
         body = {**commit._json(), "id": id, "id_lifetime_seconds": lifetime, "znode_digests": self._digests}
-        answer = self._gateway.call("commit", body, commit._key_spaces(), deadline, repeats=bool(id))
+        answer = self._gateway.call(COMMIT, body, commit._key_spaces(), deadline, repeats=bool(id),
+                                    is_patient=is_patient)
         if not answer.get("committed"):
             number = answer.get("failed_condition", 0)
             raise ConditionFailed(commit._why_failed(number), number)
         return Committed(int(answer["header"].get("revision", 0)), answer.get("is_repeated", False))
+
+
+def _key_value(stored: Json) -> KeyValue:
+    return KeyValue(base64.b64decode(stored.get("value", "")), int(stored["mod_revision"]))
+
+
+def _end_of_prefix(prefix: bytes) -> bytes:
+    """The first key behind all that have the prefix. In etcd's API, a zero byte stands for no end."""
+    stem = prefix.rstrip(b"\xff")
+    return stem[:-1] + bytes([stem[-1] + 1]) if stem else b"\0"
 
 
 def _checked(id: str) -> str:
@@ -168,10 +220,34 @@ def _checked(id: str) -> str:
     return id
 
 
-def _refuse_used_id(key: str, recorded: bytes) -> NoReturn:
-    if recorded.startswith(b"committed"):
-        raise AlreadyCommitted(f"the transaction {key.removeprefix(IDS)} has committed before")
-    raise ConditionFailed(f"the id {key.removeprefix(IDS)} is aborted: another try needs another one")
+@dataclasses.dataclass(frozen=True)
+class _RunId:
+    """The id of a call of `Client.run`. docs/format/command.md has the values of its key."""
+
+    id: str
+    digest: str
+    """Of the fingerprint; empty without one."""
+
+    @classmethod
+    def of(cls, id: str, fingerprint: Data | None) -> Self:
+        return cls(_checked(id), "" if fingerprint is None else hashlib.sha256(to_bytes(fingerprint)).hexdigest())
+
+    @property
+    def key(self) -> str:
+        return IDS + self.id
+
+    def new_record(self) -> bytes:
+        """A value that no other run writes. It has two words, since the server reads it for `Client.outcome`."""
+        return f"committed {secrets.token_hex(16)}{':' if self.digest else ''}{self.digest}".encode()
+
+    def refuse(self, recorded: bytes) -> NoReturn:
+        """Raises the error for an id whose key another call has written."""
+        if not recorded.startswith(b"committed"):
+            raise ConditionFailed(f"the id {self.id} is aborted: another try needs another one")
+        _, _, digest = recorded.partition(b":")
+        if digest and self.digest and digest != self.digest.encode():
+            raise Refused(f"{self.id} belongs to a request with another fingerprint: use a new id", FAILED_PRECONDITION)
+        raise AlreadyCommitted(f"the transaction {self.id} has committed before")
 
 
 class Transaction(Commit):
@@ -192,7 +268,7 @@ class Transaction(Commit):
         wanted = [split(key) for key in keys]
         missing = list({key for key in wanted if key not in self._writes and key not in self._seen})
         self._seen.update(zip(missing, self._client._read(missing, (), self._deadline)[0], strict=True))
-        return [self._writes.get(key, found.value if (found := self._seen.get(key)) else None) for key in wanted]
+        return [self._value_of(key) for key in wanted]
 
     def get_item(self, table: str, key: Attributes) -> Item | None:
         """Returns an item; None if it does not exist. Unlike `get`, it does not see the transaction's own writes."""
@@ -201,13 +277,22 @@ class Transaction(Commit):
             self._seen_items[wanted] = self._client._read((), [wanted], self._deadline)[1][0]
         return loads(self._seen_items[wanted].get("item"))
 
-    def _run(self, function: Callable[["Transaction"], T], id_key: str | None, in_doubt: dict[bytes, T]) -> list[T]:
+    def _value_of(self, key: tuple[str, bytes]) -> bytes | None:
+        """The value of a key that the transaction has read or written, after its own writes."""
+        if key in self._writes:
+            return self._writes[key]
+        found = self._seen[key]
+        if key in self._increments:
+            return str((int(found.value) if found else 0) + self._increments[key].by).encode()
+        return found.value if found else None
+
+    def _run(self, function: Callable[["Transaction"], T], run_id: _RunId | None, in_doubt: dict[bytes, T]) -> list[T]:
         """Returns the result, or nothing if the function must run again."""
         try:
             result = function(self)
             if inspect.isawaitable(result) or inspect.isgenerator(result):
                 raise TypeError("a transaction is an ordinary function; with asyncio, call run in asyncio.to_thread")
-            return [result] if self._finish(result, id_key, in_doubt) else []
+            return [result] if self._finish(result, run_id, in_doubt) else []
         except (Unknown, Unavailable):
             raise
         except Exception:
@@ -216,12 +301,12 @@ class Transaction(Commit):
                 raise
             return []
 
-    def _finish(self, result: T, id_key: str | None, in_doubt: dict[bytes, T]) -> bool:
+    def _finish(self, result: T, run_id: _RunId | None, in_doubt: dict[bytes, T]) -> bool:
         # As an ordinary key, the id outlives a conflict. The id of a request would be aborted by it.
-        record = f"committed {secrets.token_hex(16)}".encode()
-        if id_key:
-            self.put(id_key, record)
-        if not (self._writes or self._others or self._conditions):
+        if run_id:
+            record = run_id.new_record()
+            self.put(run_id.key, record)
+        if not (self._writes or self._increments or self._others or self._conditions):
             return self._is_current()
         own = len(self._conditions)
         for key, found in self._seen.items():
@@ -230,13 +315,14 @@ class Transaction(Commit):
             # The empty version requires that the item is still absent.
             self._check(item, version=read.get("item_version", ""))
         try:
-            self._client._commit(self, self._deadline)
+            # An id or an offset tells afterwards what a silent node has done, so another node can take over.
+            self._client._commit(self, self._deadline, is_patient=not (run_id or self._advances()))
             return True
         except ConditionFailed as failure:
             if not own < failure.number <= len(self._conditions):
                 raise
         except Unknown:
-            if not id_key:
+            if not run_id:
                 raise
             in_doubt[record] = result
         return False

@@ -26,13 +26,13 @@ def split(key: Key) -> tuple[str, bytes]:
     return key_space, to_bytes(name)
 
 
-def _encoded(**fields: Data | None) -> Json:
+def encoded(**fields: Data | None) -> Json:
     return {name: base64.b64encode(to_bytes(it)).decode() for name, it in fields.items() if it is not None}
 
 
 def key_json(key: Key) -> Json:
     key_space, name = split(key)
-    return {"key_space": key_space, **_encoded(key=name)}
+    return {"key_space": key_space, **encoded(key=name)}
 
 
 def _file(url: str) -> Json:
@@ -57,6 +57,27 @@ def _expression(text: str, names: Mapping[str, str] | None, values: Attributes |
     return {"text": text, "names": json.dumps(dict(names or {}), sort_keys=True), "values": dumps(values or {})}
 
 
+class Increment(NamedTuple):
+    """An amount, and the bounds of the sum."""
+
+    by: int
+    minimum: int | None
+    maximum: int | None
+
+    def then(self, later: "Increment") -> "Increment":
+        """The one increment that succeeds exactly if this one and then the later one would."""
+        def bounds(own: int | None, other: int | None) -> list[int]:
+            moved = None if own is None else own + later.by
+            return [bound for bound in (moved, other) if bound is not None]
+
+        return Increment(self.by + later.by, max(bounds(self.minimum, later.minimum), default=None),
+                         min(bounds(self.maximum, later.maximum), default=None))
+
+    def json(self) -> Json:
+        fields = {"by": self.by, "min": self.minimum, "max": self.maximum}
+        return {name: str(number) for name, number in fields.items() if number is not None}
+
+
 class Commit:
     """Operations that take effect together if all conditions hold. Each method changes the commit, and returns it."""
 
@@ -65,11 +86,14 @@ class Commit:
         self._conditions: list[tuple[str, Json]] = []
         # In the order in which znodes must change.
         self._writes: dict[tuple[str, bytes], bytes | None] = {}
+        # The keys among them whose put keeps the lease.
+        self._keeping_leases: set[tuple[str, bytes]] = set()
+        self._increments: dict[tuple[str, bytes], Increment] = {}
         self._others: list[Json] = []
 
     def if_value(self, key: Key, value: Data) -> Self:
         """Requires that the key exists and has this value."""
-        return self._compare(key, target="VALUE", **_encoded(value=to_bytes(value)))
+        return self._compare(key, target="VALUE", **encoded(value=to_bytes(value)))
 
     def if_modified_at(self, key: Key, revision: int) -> Self:
         """Requires that the key still has this `KeyValue.mod_revision`."""
@@ -79,15 +103,41 @@ class Commit:
         """Requires that the key does not exist."""
         return self.if_modified_at(key, 0)
 
-    def put(self, key: Key, value: Data) -> Self:
-        """Writes a key, or creates or sets a znode. Text is written as UTF-8. The last write of a key counts."""
-        self._writes[split(key)] = to_bytes(value)
+    def put(self, key: Key, value: Data, *, keep_lease: bool = False) -> Self:
+        """Writes a key, or creates or sets a znode. Text is written as UTF-8. The last write of a key counts.
+
+        It detaches the key from its lease. With `keep_lease` it does not, and the key must exist.
+        """
+        place, content = self._not_incremented(key), to_bytes(value)
+        if not keep_lease:
+            self._keeping_leases.discard(place)
+        elif place not in self._writes:
+            self._keeping_leases.add(place)
+        self._writes[place] = content
+        return self
+
+    def increment(self, key: Key, by: int = 1, *, minimum: int | None = None, maximum: int | None = None) -> Self:
+        """Adds to a key whose value is a decimal integer, and requires that the sum is within the bounds.
+
+        A key that does not exist counts as 0, and one that exists keeps its lease. Increments of one key add up. They
+        read nothing, so they cause no conflict with other commits.
+        """
+        for number in (by, *(bound for bound in (minimum, maximum) if bound is not None)):
+            if not isinstance(number, int) or isinstance(number, bool):
+                raise TypeError(f"an increment and its bounds are int, not {type(number).__name__}")
+        place, increment = split(key), Increment(by, minimum, maximum)
+        if place in self._writes:
+            raise ValueError(f"the commit puts or deletes {key!r}, so it cannot increment it too")
+        earlier = self._increments.get(place)
+        self._increments[place] = earlier.then(increment) if earlier else increment
         return self
 
     def delete(self, key: Key) -> Self:
         """Deletes a key or a znode, if it exists."""
-        self._writes.pop(split(key), None)
-        self._writes[split(key)] = None
+        place = self._not_incremented(key)
+        self._keeping_leases.discard(place)
+        self._writes.pop(place, None)
+        self._writes[place] = None
         return self
 
     def rename_file(self, source: str, target: str) -> Self:
@@ -102,9 +152,9 @@ class Commit:
                 headers: Mapping[str, Data | None] | Iterable[tuple[str, Data | None]] | None = None) -> Self:
         """Appends a message to a topic that exists. The key chooses the same partition as with Java's producer."""
         pairs = headers.items() if isinstance(headers, Mapping) else headers or ()
-        return self._add(produce={"topic": topic, **_encoded(key=key, value=value),
+        return self._add(produce={"topic": topic, **encoded(key=key, value=value),
                                   **({} if partition is None else {"partition": partition}),
-                                  "headers": [{"name": name, **_encoded(value=it)} for name, it in pairs]})
+                                  "headers": [{"name": name, **encoded(value=it)} for name, it in pairs]})
 
     def advance(self, group: str, topic: str, partition: int, from_offset: int, to_offset: int) -> Self:
         """Moves a consumer group's offset, and requires that it still is `from_offset`. A group without one is at 0."""
@@ -129,9 +179,14 @@ class Commit:
         """Deletes an item, if it exists."""
         return self._add(delete_item=_item(table, key))
 
+    def _not_incremented(self, key: Key) -> tuple[str, bytes]:
+        if split(key) in self._increments:
+            raise ValueError(f"the commit increments {key!r}, so it cannot put or delete it too")
+        return split(key)
+
     def _compare(self, key: Key, **compare: str) -> Self:
         key_space, name = split(key)
-        self._conditions.append((repr(key), {"key_space": key_space, "compare": {**_encoded(key=name), **compare}}))
+        self._conditions.append((repr(key), {"key_space": key_space, "compare": {**encoded(key=name), **compare}}))
         return self
 
     def _check(self, key: EncodedItem, **check: object) -> Self:
@@ -143,15 +198,27 @@ class Commit:
         return self
 
     def _key_spaces(self) -> set[str]:
-        return {it.get("key_space", "") for _, it in self._conditions} | {name for name, _ in self._writes}
+        written = {name for name, _ in (*self._writes, *self._increments)}
+        return {it.get("key_space", "") for _, it in self._conditions} | written
+
+    def _advances(self) -> list[Json]:
+        return [operation["advance"] for operation in self._others if "advance" in operation]
 
     def _json(self) -> Json:
-        writes = [{"delete" if value is None else "put": {**key_json(key), **_encoded(value=value)}}
-                  for key, value in self._writes.items()]
-        return {"conditions": [it for _, it in self._conditions], "operations": writes + self._others}
+        writes = [self._write_json(key, value) for key, value in self._writes.items()]
+        increments = [{"increment": key_json(key) | increment.json()} for key, increment in self._increments.items()]
+        return {"conditions": [it for _, it in self._conditions], "operations": writes + self._others + increments}
+
+    def _write_json(self, key: tuple[str, bytes], value: bytes | None) -> Json:
+        if value is None:
+            return {"delete": key_json(key)}
+        kind = "put_keeping_lease" if key in self._keeping_leases else "put"
+        return {kind: key_json(key) | encoded(value=value)}
 
     def _why_failed(self, number: int) -> str:
         moved = "the group {consumer_group!r} is not at offset {from_offset} in partition {partition} of {topic!r}"
         return ["a request for the outcome has aborted the id: another try needs another one",
                 *(f"the condition on {subject} does not hold" for subject, _ in self._conditions),
-                *(moved.format(**it["advance"]) for it in self._others if "advance" in it)][number]
+                *(moved.format(**advance) for advance in self._advances()),
+                *(f"adding {increment.by} to {name.decode(errors='replace')!r} would leave its bounds"
+                  for (_, name), increment in self._increments.items())][number]

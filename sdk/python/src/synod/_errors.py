@@ -6,12 +6,12 @@ class Error(Exception):
 
 
 class ConditionFailed(Error):
-    """A condition does not hold, a consumer group is at another offset, or the id was aborted."""
+    """A condition does not hold, a group is at another offset, a sum is out of bounds, or the id was aborted."""
 
     def __init__(self, text: str, number: int = 0) -> None:
         super().__init__(text)
         self.number = number
-        """The position of the condition, from 1, with the offsets last; 0 for an aborted id."""
+        """The position of the condition, from 1, with offsets and then increments last; 0 for an aborted id."""
 
 
 class AlreadyCommitted(Error):

@@ -1,0 +1,155 @@
+"""Processes each message of a consumer group exactly once.
+
+The commit for a message also advances the group's offset, on condition that no other commit has done so. Therefore the
+committed offset says whether a message has been processed, after a crash, a rebalance and an unknown outcome alike.
+"""
+
+import contextlib
+import dataclasses
+import importlib
+import logging
+import threading
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
+
+from synod._client import Client, Transaction
+from synod._errors import Refused, Unavailable, Unknown
+
+# The longest wait for a message before `stop` is looked at again.
+POLL_SECONDS = 0.5
+# Outlasts an election.
+OFFSET_FETCH_SECONDS = 10.0
+# The client has retried by itself before, so this only prevents a busy loop.
+RETRY_SECONDS = 0.1
+
+log = logging.getLogger("synod")
+
+
+@dataclasses.dataclass(frozen=True)
+class Message:
+    """A message of a topic."""
+
+    topic: str
+    partition: int
+    offset: int
+    key: bytes | None
+    value: bytes | None
+    """None for a tombstone."""
+    headers: list[tuple[str, bytes | None]]
+
+
+def consume(client: Client, topics: str | Sequence[str], function: Callable[[Transaction, Message], object],
+            settings: Mapping[str, object], *, stop: threading.Event | None = None) -> None:
+    """Runs a function as a transaction for each message, until `stop` is set. Each takes effect exactly once.
+
+    `settings` are those of confluent-kafka's consumer, with at least `bootstrap.servers` and `group.id`. Failures of
+    nodes are retried without end. Any other error, also one of the function, is raised, and leaves its message as the
+    next one of the group.
+    """
+    if missing := [name for name in ("bootstrap.servers", "group.id") if not settings.get(name)]:
+        raise ValueError(f"the settings of the consumer lack {' and '.join(missing)}")
+    if str(settings.get("enable.auto.commit", False)).lower() != "false":
+        raise ValueError("leave enable.auto.commit out: only the commit of a message may move the group's offset")
+    try:
+        kafka = importlib.import_module("confluent_kafka")
+    except ImportError as error:
+        raise ImportError("synod.consume needs a Kafka client: pip install confluent-kafka") from error
+
+    complete = {"auto.offset.reset": "earliest", **settings, "enable.auto.commit": False}
+    with contextlib.closing(kafka.Consumer(complete)) as consumer:
+        consumer.subscribe([topics] if isinstance(topics, str) else list(topics))
+        member = _Member(kafka, consumer, str(settings["group.id"]))
+        _Processor(client, member, function, stop or threading.Event()).run()
+
+
+@dataclasses.dataclass
+class _Member:
+    """A member of a consumer group, which only reads."""
+
+    kafka: Any
+    consumer: Any
+    group: str
+
+    def poll(self) -> Message | None:
+        found = self.consumer.poll(POLL_SECONDS)
+        if found is None:
+            return None
+        if error := found.error():
+            self.refuse_if_lasting(error)
+            log.warning("cannot consume yet: %s", error.str())
+            return None
+        return Message(found.topic(), found.partition(), found.offset(), found.key(), found.value(),
+                       found.headers() or [])
+
+    def committed_offset(self, message: Message) -> int:
+        """The offset of the group in the message's partition; 0 if it has none."""
+        partition = self.kafka.TopicPartition(message.topic, message.partition)
+        try:
+            (found,) = self.consumer.committed([partition], OFFSET_FETCH_SECONDS)
+            error = found.error
+        except self.kafka.KafkaException as exception:
+            error = exception.args[0]
+        if error:
+            self.refuse_if_lasting(error)
+            raise Unavailable(f"cannot read the offset of the group {self.group!r}: {error.str()}")
+        return max(0, int(found.offset))
+
+    def refuse_if_lasting(self, error: Any) -> None:
+        if error.fatal() or error.name().endswith("AUTHORIZATION_FAILED"):
+            raise Refused(f"the group {self.group!r} cannot consume: {error.str()}")
+
+
+@dataclasses.dataclass
+class _Processor:
+    client: Client
+    member: _Member
+    function: Callable[[Transaction, Message], object]
+    stop: threading.Event
+    # For each partition, the offset that this consumer has committed last. Another one may have gone on since.
+    offsets: dict[tuple[str, int], int] = dataclasses.field(default_factory=dict)
+
+    def run(self) -> None:
+        while not self.stop.is_set():
+            if message := self.member.poll():
+                self.process(message)
+
+    def process(self, message: Message) -> None:
+        """Returns once this consumer or another one has processed the message, or `stop` is set."""
+        while not self.stop.is_set():
+            try:
+                if self.attempt(message):
+                    return
+            except (Unavailable, Unknown) as error:
+                log.warning("retrying offset %d of %s/%d: %s", message.offset, message.topic, message.partition, error)
+            self.stop.wait(RETRY_SECONDS)
+
+    def attempt(self, message: Message) -> bool:
+        """Returns whether the message is processed now."""
+        partition = message.topic, message.partition
+        committed = self.offsets.pop(partition, None)
+        if committed is None or committed != message.offset:
+            # It is below the message's offset if there is a gap before that.
+            committed = self.member.committed_offset(message)
+        if committed > message.offset:
+            return True
+        if not self.commit(message, committed):
+            return False
+        self.offsets[partition] = message.offset + 1
+        return True
+
+    def commit(self, message: Message, committed: int) -> bool:
+        """Returns False if the group is no longer at the offset `committed`."""
+        def process_and_advance(transaction: Transaction) -> object:
+            transaction.advance(self.member.group, message.topic, message.partition, committed, message.offset + 1)
+            return self.function(transaction, message)
+
+        try:
+            self.client.run(process_and_advance)
+            return True
+        except (Unavailable, Unknown):
+            raise
+        except Exception:
+            # If another commit has processed the message, the advance fails, or the function fails on its writes.
+            if self.member.committed_offset(message) != committed:
+                return False
+            raise
