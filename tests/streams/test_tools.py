@@ -108,6 +108,7 @@ UNSUPPORTED = "does not support"
 # Each command, and a pattern in its output.
 OTHERS = {
     "console-consumer --topic t --from-beginning --max-messages 1 --group g": "first",
+    "console-consumer --topic t --from-beginning --max-messages 1 --command-property group.protocol=consumer": "first",
     "producer-perf-test --topic t --num-records 1000 --record-size 100 --throughput -1": "1000 records sent",
     "broker-api-versions": r"Produce\(0\): 0 to 9",
     "cluster cluster-id": r"Cluster ID: \w+",
@@ -121,7 +122,7 @@ OTHERS = {
     "transactions list": r"\nopen-id\s.*Ongoing",
     "transactions describe --transactional-id open-id": r"Ongoing.*t-0",
     "transactions forceTerminateTransaction --transactionalId open-id": r"\A\s*\Z",
-    "transactions find-hanging --topic t": UNSUPPORTED,
+    "transactions find-hanging --topic t": r"\ATopic\s.*\s*\Z",
 }
 DOCUMENT = ROOT / "docs" / "guides" / "streams.md"
 
@@ -179,12 +180,6 @@ def test_other_tools(run: Run) -> None:
         brokers, document = cluster.brokers(), DOCUMENT.read_text()
         subprocess.run(java(TOOLS["console-producer"], "--bootstrap-server", brokers, "--topic", "t"), input=b"first\n",
                        check=True, timeout=TIMEOUT_SECONDS)
-        # The reason is in its log.
-        refused = subprocess.run(java(TOOLS["console-consumer"], "--bootstrap-server", brokers, "--topic", "t",
-                                      "--command-property", "group.protocol=consumer"),
-                                 capture_output=True, text=True, timeout=TIMEOUT_SECONDS).stderr
-        expect("not support the new CONSUMER" in refused, f"the new protocol of groups: {refused[:1000]}")
-
         Transactional(brokers, "open-id").add("t")
 
         def check(line: str) -> None:

@@ -31,7 +31,8 @@ var (
 func main() {
 	map[string]func(string){
 		"franz-go produce": franzProduce, "franz-go consume": franzConsume, "franz-go copy": franzCopy,
-		"sarama produce": saramaProduce, "sarama consume": saramaConsume, "sarama copy": saramaCopy,
+		"franz-go member": franzMember,
+		"sarama produce":  saramaProduce, "sarama consume": saramaConsume, "sarama copy": saramaCopy,
 		"kafka-go produce": segmentProduce, "kafka-go consume": segmentConsume,
 	}[os.Args[1]+" "+os.Args[2]](os.Args[5])
 }
