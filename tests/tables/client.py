@@ -16,6 +16,7 @@ from tests.harness.cluster import DYNAMODB_PORT, Cluster
 from tests.harness.s3 import AccessKey
 
 Item = dict[str, Any]
+STREAM_OPERATIONS = ("ListStreams", "DescribeStream", "GetShardIterator", "GetRecords")
 
 
 class Refused(Failed):
@@ -42,8 +43,9 @@ class Dynamo:
 
     def headers(self, operation: str, body: bytes, skew_seconds: int = 0) -> dict[str, str]:
         now = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime(time.time() + skew_seconds))
+        api = "DynamoDBStreams" if operation in STREAM_OPERATIONS else "DynamoDB"
         headers = {"content-type": "application/x-amz-json-1.0", "host": f"{self.host}:{self.port}", "x-amz-date": now,
-                   "x-amz-target": f"DynamoDB_20120810.{operation}"}
+                   "x-amz-target": f"{api}_20120810.{operation}"}
         if self.key:
             names, scope = ";".join(headers), f"{now[:8]}/us-east-1/dynamodb/aws4_request"
             lines = "".join(f"{name}:{value}\n" for name, value in headers.items())

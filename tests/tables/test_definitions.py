@@ -9,7 +9,17 @@ import pytest
 from tests.harness.checks import eventually, expect
 from tests.harness.cluster import DAY_SECONDS
 from tests.harness.run import Run
-from tests.tables.cases import INVALID, MALFORMED, NOT_FOUND, Cases, check, expressions, typed, unordered
+from tests.tables.cases import (
+    INVALID,
+    ITEM_BYTES_MAX,
+    MALFORMED,
+    NOT_FOUND,
+    Cases,
+    check,
+    expressions,
+    typed,
+    unordered,
+)
 from tests.tables.client import Item, Refused, definitions, index, schema
 
 GLOBAL, LOCAL = "GlobalSecondaryIndexes", "LocalSecondaryIndexes"
@@ -19,8 +29,8 @@ NEW: Item = {"TableName": "new", "BillingMode": "PAY_PER_REQUEST", "KeySchema": 
              "AttributeDefinitions": definitions("k:S", "r:N")}
 INDEXED: Item = NEW | {"AttributeDefinitions": definitions("k:S", "r:N", "v:B")}
 UNSUPPORTED = """
-    ExecuteStatement BatchExecuteStatement ExecuteTransaction ListStreams GetRecords EnableKinesisStreamingDestination
-    CreateGlobalTable CreateBackup RestoreTableFromBackup UpdateContinuousBackups ImportTable ExportTableToPointInTime
+    ExecuteStatement BatchExecuteStatement ExecuteTransaction EnableKinesisStreamingDestination
+    CreateGlobalTable CreateBackup RestoreTableFromBackup RestoreTableToPointInTime ImportTable ExportTableToPointInTime
     PutResourcePolicy SearchVectors UpdateContributorInsights getitem""".split()
 
 
@@ -214,8 +224,7 @@ def unsupported(c: Cases) -> None:
     arn, key = c.create("k:S")["TableArn"], typed(k="a")
     for operation in UNSUPPORTED:
         c.refuses(operation, code="UnknownOperationException", naming=operation)
-    both = {"StreamSpecification": {"StreamEnabled": True, "StreamViewType": "NEW_IMAGE"},
-            "SSESpecification": {"Enabled": True, "SSEType": "KMS"}}
+    both = {"StreamSpecification": {"StreamEnabled": True}, "SSESpecification": {"Enabled": True, "SSEType": "KMS"}}
     # A valid request, and the parameters that spoil it.
     requests: dict[str, tuple[Item, Item]] = {
         "CreateTable": (NEW, both | {"ResourcePolicy": "{}", "VectorIndexes": [{}], "GlobalTableSourceArn": arn}),
@@ -234,6 +243,27 @@ def unsupported(c: Cases) -> None:
             c.refuses(operation, request | {name: it}, naming=name)
     c.gives(None, "CreateTable", "StreamSpecification", StreamSpecification={"StreamEnabled": False},
             SSESpecification={"Enabled": False}, **NEW | {"TableName": "features-disabled"})
+
+
+def compared_texts(c: Cases) -> None:
+    """Programs compare these texts with DynamoDB's, or take a word from their end."""
+    c.create("k:S")
+    key, half = typed(k="a"), "x" * (ITEM_BYTES_MAX // 2)
+    c.put(key | typed(s=half))
+    wrong_key = "The provided key element does not match the schema"
+    requests: list[tuple[str, Item, str]] = [
+        ("GetItem", {"Key": typed(z="a")}, wrong_key), ("DeleteItem", {"Key": typed(k=1)}, wrong_key),
+        ("PutItem", {"Item": key | typed(s=half * 2)}, "Item size has exceeded the maximum allowed size"),
+        ("PutItem", {"Item": key | typed(s=half * 9)}, "Item size has exceeded the maximum allowed size"),
+        *(("UpdateItem", {"Key": key, **expressions(Update=update)}, text) for update, text in {
+            "SET t = s": "Item size to update has exceeded the maximum allowed size",
+            "SET m.x = :1": "The document path provided in the update expression is invalid for update",
+            "SET n = n + :1": "The provided expression refers to an attribute that does not exist in the item",
+            "ADD s :1": "An operand in the update expression has an incorrect data type",
+            "REMOVE Name": "Invalid UpdateExpression: Attribute name is a reserved keyword; reserved keyword: Name",
+        }.items())]
+    for operation, request, text in requests:
+        c.equal((operation, request), c.refuses(operation, request).get("message"), text)
 
 
 def malformed(c: Cases) -> None:
@@ -255,7 +285,7 @@ def malformed(c: Cases) -> None:
 @pytest.mark.smoke
 def test_definitions(run: Run) -> None:
     """Tables keep their settings and tags. A wrong or unsupported request is refused, and changes nothing."""
-    check(run, listing, creation, settings, tags, unsupported, malformed)
+    check(run, listing, creation, settings, tags, unsupported, compared_texts, malformed)
 
 
 @pytest.mark.parametrize("groups", [1, 3])

@@ -44,6 +44,7 @@ def cluster(run: Run) -> Iterator[Cluster]:
 
 def settings(cluster: Cluster, url: str = "") -> dict[str, str]:
     return clients.settings(cluster, "n1") | {"AWS_ENDPOINT_URL_DYNAMODB": url or dynamo(cluster).url,
+                                              "AWS_ENDPOINT_URL_DYNAMODB_STREAMS": url or dynamo(cluster).url,
                                               "AWS_ENDPOINT_URL_S3": cluster.gateway("n1").url()}
 
 
@@ -69,6 +70,10 @@ def test_boto3(cluster: Cluster) -> None:
         boto3(cluster, "place_orders", table="bank.orders")
     kill_table_leader(cluster)
     boto3(cluster, "continue_orders", dynamo(cluster, cluster.running()[0]).url)
+
+
+def test_boto3_reads_a_stream(cluster: Cluster) -> None:
+    boto3(cluster, "follow_orders")
 
 
 @contextlib.contextmanager

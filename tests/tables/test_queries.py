@@ -78,9 +78,12 @@ def paging(c: Cases) -> None:
         c.refuses(operation, whole, TableName="absent", code=NOT_FOUND)
     c.gives(items[1::-1], "Query", "Items", ExclusiveStartKey=typed(k="a", r=2), ScanIndexForward=False, **PARTITION)
     c.gives(items[5:], "Scan", "Items", **expressions(Filter="k = :a AND r > :4"))
-    old = {"KeyConditions": {"k": legacy("EQ", "a")}}
+    old: Item = {"KeyConditions": {"k": legacy("EQ", "a")}}
     c.gives([typed(r=it) for it in (1, 3, 5)], "Query", "Items", QueryFilter={"v": legacy("EQ", 1)},
             AttributesToGet=["r"], **old)
+    c.gives([typed(r=it) for it in (1, 3, 5)], "Query", "Items", **expressions(Filter="v = :1", Projection="r"), **old)
+    c.refuses("Query", {"AttributesToGet": ["r"]}, {"QueryFilter": {"v": legacy("EQ", 1)}},
+              **expressions(Filter="v = :1"), **old)
     c.refuses("Query", {}, *(expressions(KeyCondition=it) for it in (
         "", "r = :1", "k > :a", "k = :1", "k = :empty", "k = r", "k.x = :a", "k IN (:a)", "begins_with(k, :a)",
         "NOT k = :a", "k = :a OR r = :1", *(f"k = :a AND {it}" for it in (
@@ -90,6 +93,16 @@ def paging(c: Cases) -> None:
         PARTITION | {"ExclusiveStartKey": typed(k="b", r=1)}, PARTITION | old,
         expressions(KeyCondition="k = :a AND r > :3") | {"ExclusiveStartKey": typed(k="a", r=1)},
         old | {"QueryFilter": {"r": legacy("EQ", 1)}}, {"KeyConditions": {"k": legacy("NE", "a")}})
+
+
+def narrow_index(c: Cases) -> None:
+    """A local index may have the key of its table."""
+    c.create("k:S", "r:N", LocalSecondaryIndexes=[
+        index("keys", "k:S", "r:N") | {"Projection": {"ProjectionType": "KEYS_ONLY"}}])
+    keys = [typed(k="a", r=it) for it in range(3)]
+    c.put(*(it | typed(v=1) for it in keys))
+    c.equal("its pages", items_of(c.pages("Query", IndexName="keys", Limit=2, **PARTITION)), keys)
+    c.gives([it | typed(v=1) for it in keys], "Query", "Items", IndexName="keys", Select="ALL_ATTRIBUTES", **PARTITION)
 
 
 def segments(c: Cases) -> None:
@@ -190,4 +203,5 @@ def sparse_indexes(c: Cases) -> None:
 @pytest.mark.parametrize("groups", [pytest.param(1, marks=pytest.mark.smoke), 3])
 def test_queries(run: Run, groups: int) -> None:
     """Queries and scans return the right items, attributes and pages, wherever the items are."""
-    check(run, key_conditions, paging, segments, large_pages, index_projections, sparse_indexes, nodes=groups)
+    check(run, key_conditions, paging, narrow_index, segments, large_pages, index_projections, sparse_indexes,
+          nodes=groups)

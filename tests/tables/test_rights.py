@@ -50,6 +50,7 @@ def requests(name: str) -> Iterator[tuple[set[str], str, dict[str, Any]]]:
     yield ANY, "DescribeTable", table
     yield ANY, "DescribeTimeToLive", table
     yield ANY, "ListTagsOfResource", arn
+    yield ANY, "DescribeContinuousBackups", table
     yield READ, "GetItem", keyed
     yield READ, "Scan", table
     yield READ, "Scan", {**table, "IndexName": "by-shelf", "Select": "COUNT"}
@@ -71,6 +72,8 @@ def requests(name: str) -> Iterator[tuple[set[str], str, dict[str, Any]]]:
     yield MANAGE, "TagResource", {**arn, "Tags": [{"Key": "team", "Value": "shop"}]}
     yield MANAGE, "UntagResource", {**arn, "TagKeys": ["team"]}
     yield MANAGE, "UpdateTimeToLive", {**table, "TimeToLiveSpecification": {"Enabled": True, "AttributeName": "ends"}}
+    yield MANAGE, "UpdateContinuousBackups", {
+        **table, "PointInTimeRecoverySpecification": {"PointInTimeRecoveryEnabled": False}}
     yield MANAGE, "UpdateTable", {**table, "GlobalSecondaryIndexUpdates": [{"Delete": {"IndexName": "by-shelf"}}]}
     yield MANAGE, "DeleteTable", table
     yield MANAGE, "CreateTable", {**table, "BillingMode": "PAY_PER_REQUEST", "KeySchema": schema("id:S"),

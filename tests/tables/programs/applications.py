@@ -9,6 +9,7 @@ from typing import Annotated, Any, TypedDict
 
 import boto3
 from boto3.dynamodb.conditions import Attr, Key
+from boto3.dynamodb.types import TypeDeserializer
 
 ENDPOINT = os.environ["AWS_ENDPOINT_URL_DYNAMODB"]
 raises = unittest.TestCase().assertRaises
@@ -31,6 +32,21 @@ def order(number: int) -> dict[str, object]:
 def insert(name: str, *numbers: int) -> list[object]:
     return [{"Put": {"TableName": name, "Item": order(it), "ConditionExpression": "attribute_not_exists(customer)"}}
             for it in numbers]
+
+
+def follow_orders(name: str) -> None:
+    table, streams = create(name, customer="S", number="N"), boto3.client("dynamodbstreams")
+    table.update(StreamSpecification={"StreamEnabled": True, "StreamViewType": "NEW_IMAGE"})
+    arn = table.latest_stream_arn
+    assert [it["StreamArn"] for it in streams.list_streams(TableName=name)["Streams"]] == [arn]
+    table.put_item(Item=order(8))
+    table.update(StreamSpecification={"StreamEnabled": False})
+    [shard] = streams.describe_stream(StreamArn=arn)["StreamDescription"]["Shards"]
+    start = streams.get_shard_iterator(StreamArn=arn, ShardId=shard["ShardId"], ShardIteratorType="AT_SEQUENCE_NUMBER",
+                                       SequenceNumber=shard["SequenceNumberRange"]["StartingSequenceNumber"])
+    [record] = streams.get_records(ShardIterator=start["ShardIterator"])["Records"]
+    assert TypeDeserializer().deserialize({"M": record["dynamodb"]["NewImage"]}) == order(8)
+    assert record["dynamodb"]["ApproximateCreationDateTime"].year >= table.creation_date_time.year
 
 
 def place_orders(name: str) -> None:
