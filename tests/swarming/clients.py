@@ -19,7 +19,7 @@ from tests.zookeeper.installs import kazoo
 
 # boto3 creates clients on one thread at a time.
 CREATING = threading.Lock()
-AWS_PORTS = {"s3": S3_PORT, "dynamodb": DYNAMODB_PORT}
+AWS_PORTS = {"s3": S3_PORT, "dynamodb": DYNAMODB_PORT, "dynamodbstreams": DYNAMODB_PORT}
 ZOOKEEPER_SESSION_SECONDS = 6
 
 
