@@ -48,6 +48,7 @@ COMMANDS = {
     "catch-up": "bench/catch_up.py --rounds=1 --puts=20000 --directory=DIRECTORY",
     "commits": "bench/commits.py --rounds=1 --requests=100 --outage=6 --directory=DIRECTORY",
     "feeds": "bench/feeds.py --rounds=1 --requests=20 --seconds=1 --directory=DIRECTORY",
+    "startup": "bench/startup.py --rounds=1 --directory=DIRECTORY",
     "walk": "cargo run --locked --profile=PROFILE --features=synod-files-rules/measure --example=walk DIRECTORY 10000",
     "peers": "peers/run time 1",
 }
