@@ -8,7 +8,7 @@ mod client;
 
 use super::consumers::set_partitions;
 use super::*;
-use client::{Client, Numbers};
+use client::{Client, Numbers, claims};
 use synod_partitions::PartitionId;
 use synod_random::SplitMix64;
 
@@ -289,7 +289,25 @@ impl World {
         if continues && has_epochs != self.record.header.uses_consumer_protocol() {
             self.changeovers[usize::from(has_epochs)] += 1;
         }
+        let is_new_generation = record.header.generation != self.record.header.generation;
         self.record = record;
+        if is_new_generation && !has_epochs {
+            self.restart_those_left_behind();
+        }
+    }
+
+    /// A classic rebalance goes on without a static member that does not join, and its leader does not learn what that one has
+    /// got since its last join. The classic protocol allows two owners then, so such a process ends here.
+    fn restart_those_left_behind(&mut self) {
+        for place in 0..CLIENTS {
+            let Process { client, response, .. } = &self.processes[place];
+            let member = self.record.member(&client.identity.member);
+            let Some(member) = member.filter(|member| member.instance.is_some()) else { continue };
+            let has_unread_assignment = matches!(response, Some(Response::Sync(_)));
+            if has_unread_assignment || client.owned != claims(&member.metadata) {
+                self.restart(place);
+            }
+        }
     }
 
     fn advance_commit(&mut self) -> Checked {

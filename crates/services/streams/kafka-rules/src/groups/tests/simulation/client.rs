@@ -148,16 +148,18 @@ fn topic_with(numbers: &Numbers) -> Vec<u8> {
     out
 }
 
+/// What a classic member has said that it owns.
+pub(super) fn claims(metadata: &[u8]) -> Numbers {
+    let topics = subscription::owned(metadata).unwrap();
+    topics.into_iter().flat_map(|(_, numbers)| numbers).collect()
+}
+
 /// A cooperative assignor: it deals the partitions out in turn, but holds back those that another member still owns.
 fn assign(joined: &JoinGroupResponse, partitions: i32) -> Vec<SyncGroupRequestAssignment> {
-    let owned = |metadata: &Bytes| -> Numbers {
-        let topics = subscription::owned(metadata).unwrap();
-        topics.into_iter().flat_map(|(_, numbers)| numbers).collect()
-    };
-    let taken: Numbers = joined.members.iter().flat_map(|it| owned(&it.metadata)).collect();
+    let taken: Numbers = joined.members.iter().flat_map(|it| claims(&it.metadata)).collect();
     let mut assignments = Vec::new();
     for (place, member) in (0..).zip(&joined.members) {
-        let own = owned(&member.metadata);
+        let own = claims(&member.metadata);
         let share = (place..partitions).step_by(joined.members.len());
         let free = share.filter(|number| own.contains(number) || !taken.contains(number)).collect();
         let assignment = [&[0, 0][..], &topic_with(&free), &NO_DATA].concat().into();
