@@ -6,10 +6,13 @@ use crate::transactions::NO_TRANSACTIONS;
 use crate::{Call, lock};
 use std::collections::BTreeMap;
 use synod_frontend::accounting::Object;
+use synod_kafka_rules::topics::is_internal;
 use synod_kafka_wire::produce::ProduceResponse;
 use synod_kafka_wire::{ErrorCode, Request, Response};
 use tokio::time::Instant;
 use tracing::warn;
+
+const NO_INTERNAL_TOPICS: &str = "Synod does not have Kafka's internal topics: /metrics and `synod consumer-group describe` show offsets and lag";
 
 /// For each code, the subjects that were logged recently, and when.
 #[derive(Default)]
@@ -90,7 +93,7 @@ pub(crate) fn reason(code: ErrorCode) -> &'static str {
             "the topic or partition does not exist, and the request, the user's rights or --kafka-auto-create-topics forbid its creation"
         }
         ErrorCode::INVALID_TOPIC_EXCEPTION => {
-            "the topic is one of Kafka's internal ones, which Synod does not have (lag is in /metrics and `synod consumer-group describe`), or its name is invalid or differs from another one only in '.' and '_'"
+            "the topic is internal, or its name is invalid or differs from another one only in '.' and '_'"
         }
         ErrorCode::INVALID_PARTITIONS => {
             "the cluster has as many partitions as it can: delete topics"
@@ -158,6 +161,8 @@ fn refused(call: &Call, (kind, name): (&str, &str), code: ErrorCode, text: Optio
     if lock(&call.streams.0.refusals).admit(code, &subject, Instant::now()) {
         let client = call.access.address().map(|it| it.to_string()).unwrap_or_default();
         let client_id = format!("{:.128}", call.header.client_id.as_deref().unwrap_or_default());
+        let is_internal_read = code == ErrorCode::TOPIC_AUTHORIZATION_FAILED && is_internal(name);
+        let text = text.or(is_internal_read.then_some(NO_INTERNAL_TOPICS));
         // Texts quote what the client has sent.
         let text = text.unwrap_or_else(|| reason(code)).replace(char::is_control, " ");
         let (request, error) = (call.header.api.name(), code.name());
