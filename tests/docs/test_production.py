@@ -132,7 +132,8 @@ def test_restore(site: Site) -> None:
     new.run(f"synod backup restore s3://offsite/synod --recovery-key-file key.txt --backup {before_rotation} "
             "--no-start --config-dir earlier --data-dir earlier/data")
     assert (new.directory / "earlier/public/ca.pem").read_text() == authority, "a retired CA does not return"
-    assert "recovery key:" not in new.run(scripts("scheduled-backups.md")[1].replace("sudo -E", "sudo"))
+    [restore] = [script for script in scripts("scheduled-backups.md") if "sudo -E synod backup restore" in script]
+    assert "recovery key:" not in new.run(restore.replace("sudo -E", "sudo"))
     second.run(f"synod join {new.read('member invite')['token']}")
     assert new.run(AS_APP + "synod get billing/currency") == "EUR\n"
     use_files(dict(it.split("=", 1) for it in shlex.split(variables, comments=True)))
