@@ -71,7 +71,11 @@ pub enum ClusterVersion {
     /// - Turns on items, batches of transactions over several groups, and index entries with included attributes.
     /// - The quotas of topics and tables.
     /// - The settings of `synod config`, and the questions for probes and for the history, which `synod-admin-server` checks.
-    /// - The limits of users (`accounts.rs`).
+    /// - The limits of users, access keys with a chosen id and secret, and keys for SCRAM-SHA-512 (`accounts.rs`).
+    /// - Bucket policies with variables, and with conditions on addresses, TLS and users.
+    /// - Groups of Kafka's consumer protocol, the settings of groups, and the mark of a transaction that has timed out.
+    /// - The streams of tables, and the settings of tables for encryption and point-in-time recovery.
+    /// - Increments in commits, and puts that keep a lease (`IntentWrite::Update`).
     V5 = 5,
 }
 
