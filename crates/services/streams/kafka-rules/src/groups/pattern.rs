@@ -1,6 +1,7 @@
 //! The regular expressions to which consumers subscribe: RE2's syntax, for the names of topics, which are ASCII.
 //!
 //! A pattern becomes an automaton whose states are all followed at once (Thompson, 1968), so no pattern takes exponential time.
+//! The crate `regex` cannot stop after a number of steps, and lacks `\Q…\E`, which Java's `Pattern.quote` writes.
 
 mod syntax;
 
