@@ -2,7 +2,7 @@
 
 use crate::bound::Bound;
 use crate::plan::Plan;
-use crate::protocols::Offer;
+use crate::protocols::kafka_listeners::{SCHEMES, kafka_urls, with_scheme};
 use std::net::ToSocketAddrs;
 use synod_admin_server::ProtocolPorts;
 use synod_api::synod::cluster::v1::Port;
@@ -11,7 +11,6 @@ use synod_kafka_rules::brokers::Address;
 use synod_kafka_server::ListenerPositions;
 
 const KAFKA: &str = "kafka";
-const SCHEMES: [Scheme; 2] = [Scheme::Http, Scheme::Https];
 
 /// `client` and `protocols` are the URLs that were bound, the latter in the order of the plan.
 pub(crate) fn protocol_ports(plan: &Plan, client: &[String], protocols: &[Bound]) -> ProtocolPorts {
@@ -98,34 +97,6 @@ fn first_kafka_urls(plan: &Plan) -> Vec<HostPort> {
     let mut urls: Vec<_> = listeners.into_iter().map(|listener| listener.advertised).collect();
     urls.dedup_by_key(|url| url.scheme);
     urls
-}
-
-/// Objects to several advertised URLs of a scheme, unless each has its listener.
-pub(crate) fn unpaired_kafka_urls(
-    protocols: &[Offer<HostPort>],
-    advertised: &[HostPort],
-) -> Option<String> {
-    SCHEMES.into_iter().find_map(|scheme| {
-        let addresses = with_scheme(advertised, scheme).count();
-        let listeners = with_scheme(kafka_urls(protocols), scheme).count();
-        let kind = if scheme == Scheme::Https { "with" } else { "without" };
-        (addresses > 1 && addresses != listeners).then(|| {
-            format!(
-                "--advertise-kafka-urls has {addresses} URLs {kind} TLS, and --listen-kafka-urls has {listeners}. A \
-                 client gets the address of the port that it came through: give each address a port of its own, in \
-                 the same order"
-            )
-        })
-    })
-}
-
-fn kafka_urls(protocols: &[Offer<HostPort>]) -> &[HostPort] {
-    let kafka = protocols.iter().find(|offer| offer.flag == "listen-kafka-urls");
-    kafka.map_or(&[], |offer| &offer.urls)
-}
-
-fn with_scheme(urls: &[HostPort], scheme: Scheme) -> impl Iterator<Item = &HostPort> {
-    urls.iter().filter(move |url| url.scheme == scheme)
 }
 
 fn parsed(urls: &[String]) -> Vec<HostPort> {

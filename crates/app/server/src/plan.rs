@@ -1,6 +1,5 @@
 //! Checks the flags and fills in defaults, before anything is touched. It reads the keys for tokens, and writes nothing.
 
-use crate::advertised::unpaired_kafka_urls;
 use crate::compute_flags::ComputeFlags;
 use crate::files::FilesFlags;
 use crate::flags::{ClusterState, StartFlags};
@@ -8,6 +7,7 @@ use crate::listen::items;
 use crate::members::{contradictions, unadvertised};
 use crate::node_settings::NodeSettings;
 use crate::protocols::Offer;
+use crate::protocols::kafka_listeners::unpaired_kafka_urls;
 use crate::protocols::table_protection::ProtectionFlags;
 use crate::restart::Restart;
 use crate::retention::parse_retention;

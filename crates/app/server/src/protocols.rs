@@ -1,6 +1,7 @@
 //! The client protocols that have ports of their own. A new one gets its flags in [`ProtocolFlags`], and a line in
 //! [`ProtocolFlags::offers`]. Checking its URLs, binding, TLS, limits, starting and stopping are the same for all.
 
+pub(crate) mod kafka_listeners;
 pub(crate) mod table_protection;
 #[cfg(test)]
 mod tests;
