@@ -155,6 +155,11 @@ CONFLICTS = {
     'user = [{ name = "ann", access-keys = [{ id = "shop", secret = "other" }] }]': "another user",
     'user = [{ name = "ann", rights = [{ allow = "manage", keys = "a/" }] }]': "manage",
     'user = [{ name = "ann", rights = [{ allow = "read", topic = "a" }, { allow = "write", topic = "a" }] }]': "two",
+    'feed = [{ name = "more", source = "tables://carts" }]': "neither table:// nor s3://",
+    'user = [{ name = "ann", rights = [{ allow = "read", files = "uploads/*" }] }]': 'write "uploads/"',
+    'user = [{ name = "ann", rights = [{ allow = "read", keys = "shop/*" }] }]': 'write "shop/"',
+    'user = [{ name = "boss", administrator = false }]': "revoke-role boss root",
+    'user = [{ name = "root", administrator = false }]': "always an administrator",
     "authentication = false": "never disables",
 }
 
@@ -163,6 +168,7 @@ def test_conflicts(run: Run) -> None:
     """A file with a conflict is refused with its line, and its other resources are not created."""
     with run.cluster(size=1, ports=PORTS, has_bucket=False) as cluster:
         apply(cluster, SECURED)
+        apply(cluster, 'user = [{ name = "boss", administrator = true }]')
         for line, reason in CONFLICTS.items():
             ended = cluster.attempt("apply", write(cluster, f'bucket = [{{ name = "innocent" }}]\n{line}\n'))
             assert ended.returncode == REFUSED and "toml, line 2: " in ended.stderr and reason in ended.stderr, ended

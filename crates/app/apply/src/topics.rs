@@ -242,6 +242,11 @@ async fn check_source(attempt: Attempt<'_>, source: &str) -> Result<(), Error> {
     let Attempt { services, caller, declaration } = attempt;
     let resources = &declaration.resources;
     let is_there = match Source::parse("", source).map_err(Error::refused)? {
+        Source::Keys(_) if source.contains("://") => {
+            return Err(Error::refused(format!(
+                "the source {source} begins with neither table:// nor s3://: correct it, or run `synod topic create --follow` if it is a prefix of keys"
+            )));
+        }
         Source::Keys(_) | Source::Znodes(_) => true,
         Source::Table(name) => {
             resources.tables.iter().any(|table| *table.name.get_ref() == name)

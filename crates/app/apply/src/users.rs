@@ -48,7 +48,9 @@ impl<'a> Planner<'a> {
         let mut task = Task::of("user", &user.name);
         let password = user.password.as_ref().map(|secret| declaration.reveal(secret));
         self.plan_login(&mut task, name, password).await.map_err(located)?;
-        if user.administrator || name == ROOT {
+        if user.administrator == Some(false) {
+            self.check_no_administrator(name).map_err(located)?;
+        } else if user.administrator == Some(true) || name == ROOT {
             self.plan_role(&mut task, name, ROOT).map_err(located)?;
         }
         if !user.rights.is_empty() {
@@ -94,6 +96,19 @@ impl<'a> Planner<'a> {
         Ok(())
     }
 
+    fn check_no_administrator(&self, name: &str) -> Result<(), Error> {
+        if name == ROOT {
+            return Err(Error::refused("the user `root` is always an administrator"));
+        }
+        let user = self.accounts.user(name).expect("the login is planned first");
+        if self.accounts.roles_of(user).any(|role| role == ROOT) {
+            return Err(Error::refused(format!(
+                "{name} is an administrator, and a file never revokes a role: run `synod user revoke-role {name} root` first"
+            )));
+        }
+        Ok(())
+    }
+
     fn plan_role(&mut self, task: &mut Task<'a>, user: &str, role: &str) -> Result<(), Error> {
         if role != ROOT && self.accounts.role(role).is_none() {
             self.add_step(task, None, Change::AddRole { name: role.to_owned() })?;
@@ -110,6 +125,7 @@ impl<'a> Planner<'a> {
         right: &declared::Right,
         granted: &mut BTreeSet<Resource>,
     ) -> Result<(), Error> {
+        check_prefixes(right)?;
         let resources = resources_of(right);
         if resources.is_empty() {
             return Err(Error::refused(
@@ -197,6 +213,20 @@ impl<'a> Planner<'a> {
         }
         Ok(true)
     }
+}
+
+/// Refuses a wildcard at the end of a prefix, where it would match only a name with that very character.
+fn check_prefixes(right: &declared::Right) -> Result<(), Error> {
+    let path = right.files.as_deref().map(|path| path.trim_start_matches("s3://"));
+    let in_bucket = path.filter(|path| path.contains('/'));
+    for prefix in right.keys.as_deref().into_iter().chain(in_bucket) {
+        if let Some(meant) = prefix.strip_suffix('*') {
+            return Err(Error::refused(format!(
+                "{prefix:?} is a prefix, in which * is no wildcard: write {meant:?}"
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// The resources that a right names, each with its description.

@@ -220,9 +220,8 @@ pub struct User {
     pub name: Name,
     /// Its password.
     pub password: Option<Spanned<Secret>>,
-    /// Whether it gets the role `root`.
-    #[serde(default)]
-    pub administrator: bool,
+    /// Whether it has the role `root`.
+    pub administrator: Option<bool>,
     /// The keys with which it signs requests for S3 and DynamoDB.
     #[serde(default)]
     pub access_keys: Vec<AccessKey>,
