@@ -180,6 +180,11 @@ def test_a_consumer_processes_each_message_once(run: Run) -> None:
         with pytest.raises(ValueError, match="enable.auto.commit"):
             consume(synod, "orders", take, {**settings, "enable.auto.commit": "true"})
 
+        cluster.enable_authentication()
+        login = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "SCRAM-SHA-256", "sasl.username": "root"}
+        with pytest.raises(Refused, match="cannot log in.*wrong user or password"):
+            consume(synod, "orders", take, {**settings, **login, "sasl.password": "wrong"})
+
 
 @pytest.mark.smoke
 def test_conflicts_logins_and_failover(run: Run) -> None:

@@ -21,6 +21,8 @@ POLL_SECONDS = 0.5
 OFFSET_FETCH_SECONDS = 10.0
 # The client has retried by itself before, so this only prevents a busy loop.
 RETRY_SECONDS = 0.1
+# How a node refuses a login. The client reports a connection that breaks during a login with the same code.
+REFUSED_LOGIN = "Authentication failed: "
 
 log = logging.getLogger("synod")
 
@@ -55,7 +57,16 @@ def consume(client: Client, topics: str | Sequence[str], function: Callable[[Tra
     except ImportError as error:
         raise ImportError("synod.consume needs a Kafka client: pip install confluent-kafka") from error
 
-    complete = {"auto.offset.reset": "earliest", **settings, "enable.auto.commit": False}
+    report = settings.get("error_cb")
+
+    def on_error(error: Any) -> None:
+        """The consumer raises what this raises."""
+        if callable(report):
+            report(error)
+        if REFUSED_LOGIN in error.str():
+            raise Refused(f"the consumer cannot log in: {error.str()}")
+
+    complete = {"auto.offset.reset": "earliest", **settings, "enable.auto.commit": False, "error_cb": on_error}
     with contextlib.closing(kafka.Consumer(complete)) as consumer:
         consumer.subscribe([topics] if isinstance(topics, str) else list(topics))
         member = _Member(kafka, consumer, str(settings["group.id"]))
