@@ -289,7 +289,8 @@ async fn the_time_of_an_upload_is_the_clients() {
 async fn an_upload_that_stands_still_is_given_up() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let never_reads = target(listener.local_addr().unwrap());
-    let upload_pause_max = Duration::from_millis(500);
+    // Longer than a busy machine stalls the client, whom the proxy would then rightly blame.
+    let upload_pause_max = Duration::from_secs(3);
     // More than the buffers on the way take.
     let much = vec![b'x'; 32 << 20];
     for (server, body, status, failures) in
