@@ -56,10 +56,10 @@ def test_the_port_and_the_path_of_a_url() -> None:
     with serving(SUCCESS, port=80) as (_, at_80), serving(SUCCESS, port=2379) as (_, at_2379):
         for url in ("http://127.0.0.1", "http://127.0.0.1/synod/", "127.0.0.1", "127.0.0.1:2379/a/b"):
             Client(url).commit(PUT)
-    assert [path for path, _ in at_80] == [f"{it}/v3/synod/transactions/commit" for it in ("", "/synod")]
-    assert [path for path, _ in at_2379] == [f"{it}/v3/synod/transactions/commit" for it in ("", "/a/b")]
-    # As in release 0.4.
-    with serving(SUCCESS, port=2379):
+    assert [path for path, _ in at_80] == ["/synod/v3/synod/transactions/commit"]
+    assert [path for path, _ in at_2379] == [f"{it}/v3/synod/transactions/commit" for it in ("", "", "/a/b")]
+    # A proxy on a host without a node.
+    with serving(SUCCESS, port=80):
         Client("http://127.0.0.1").commit(PUT)
 
 

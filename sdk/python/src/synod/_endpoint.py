@@ -56,8 +56,8 @@ class Endpoint:
         elif self.path:
             self.ports = [SCHEME_PORTS[parts.scheme]]
         else:
-            # Release 0.4 took such a URL for the client port.
-            self.ports = [SCHEME_PORTS[parts.scheme], CLIENT_PORT]
+            # Programs rely on such a URL reaching the node, also if its host runs a web server.
+            self.ports = [CLIENT_PORT, SCHEME_PORTS[parts.scheme]]
         self.tls = (tls or ssl.create_default_context()) if parts.scheme == "https" else None
         # Each with the process that has opened it: a forked one must not use its parent's.
         self.idle: list[tuple[int, http.client.HTTPConnection]] = []
