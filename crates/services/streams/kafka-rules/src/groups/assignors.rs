@@ -99,7 +99,7 @@ fn kept(member: &Subscriber) -> Partitions {
     previous.filter(|partition| partition.index < count_of(partition.topic)).collect()
 }
 
-/// Gives each partition that nobody has to the subscriber with the fewest. Topics that leave the least choice come first.
+/// Assigns each unassigned partition to the subscriber with the fewest partitions. Topics with the fewest subscribers come first.
 fn deal_out_the_rest(members: &[Subscriber], targets: &mut [Partitions]) {
     let taken: Partitions = targets.iter().flatten().copied().collect();
     let mut topics = wanted(members);

@@ -49,7 +49,7 @@ pub struct Membership {
     pub subscription: Subscription,
     /// The partitions that no other member can get, each with the member's epoch in which it got it.
     pub(super) held: BTreeMap<PartitionId, i32>,
-    /// Those of them that it was told to give up.
+    /// The held partitions that the member must revoke.
     pub(super) revoking: Partitions,
     /// The partitions that the assignor wants it to have.
     pub target: Partitions,

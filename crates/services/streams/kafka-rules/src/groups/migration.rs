@@ -75,7 +75,7 @@ impl Group {
         }
         for member in &mut members {
             let (subscription, mut owned) = claims(&member.metadata, topics)?;
-            // A cooperative leader assigns a partition to nobody while its owner revokes it.
+            // A cooperative leader leaves a partition unassigned while its owner revokes it.
             owned.retain(|partition| taken.insert(*partition));
             member.membership.held.extend(owned.iter().map(|partition| (*partition, epoch)));
             member.membership.revoking = owned;

@@ -1,8 +1,8 @@
 //! Moves the members of a group of the consumer protocol towards their targets (KIP-848).
 //!
 //! 1. A change of members, subscriptions or topics raises the group's epoch, and an assignor gives each member a *target*.
-//! 2. A member that holds partitions outside of its target is told to revoke them. It stays in its epoch meanwhile.
-//! 3. Once it reports that it has, they are free, and it moves to the new epoch.
+//! 2. The coordinator asks each member to revoke the partitions outside of its target. The member keeps its epoch meanwhile.
+//! 3. Once the member confirms that, the partitions are free, and it moves to the new epoch.
 //! 4. A member of the new epoch gets each partition of its target as soon as that is free.
 
 use super::assignors::{Assignor, Subscriber};
@@ -230,7 +230,7 @@ impl Group {
         }
     }
 
-    /// Frees the partitions that a member was told to give up. Returns whether there were any.
+    /// Frees the partitions that a member is revoking. Returns whether there were any.
     pub(super) fn release_revoked(&mut self, id: &str) -> bool {
         let session = self.session(id);
         let revoked = take(&mut session.member.membership.revoking);
@@ -243,7 +243,7 @@ impl Group {
         !revoked.is_empty()
     }
 
-    /// Gives a member those partitions of its target that nobody holds. Returns whether there were any.
+    /// Gives a member the free partitions of its target. Returns whether there were any.
     fn grant_free_partitions(&mut self, id: &str) -> bool {
         let Some(session) = self.sessions.get_mut(id) else { return false };
         let membership = &mut session.member.membership;

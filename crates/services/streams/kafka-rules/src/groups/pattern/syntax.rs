@@ -2,7 +2,7 @@
 
 /// The deepest nesting of parentheses. Parsing and compiling recurse.
 const DEPTH_MAX: usize = 64;
-/// The largest count of a repetition, as in RE2.
+/// The largest `n` in `x{n}`, as in RE2.
 const REPEATS_MAX: usize = 1000;
 
 type Parsed<T> = Result<T, &'static str>;
@@ -161,7 +161,7 @@ impl<'a> Parser<'a> {
         Ok(Expression::Sequence(parts))
     }
 
-    /// The least and the most repetitions, if an operator follows.
+    /// The minimum and maximum count, if a quantifier such as `*` or `{2,5}` follows.
     fn repetition(&mut self) -> Parsed<Option<(usize, Option<usize>)>> {
         for (operator, counts) in [("*", (0, None)), ("+", (1, None)), ("?", (0, Some(1)))] {
             if self.skip(operator) {
