@@ -55,6 +55,9 @@ const NAMES: [&str; 46] = [
     "force",
 ];
 
+/// The field by which a request only asks what it would change.
+const DRY_RUN: &str = "dry_run";
+
 /// The longest text, in bytes. It has every name that people choose, and the first keys of a transaction.
 const TEXT_BYTES_MAX: usize = 512;
 
@@ -64,9 +67,12 @@ pub(super) fn of_call(path: &str, message: Option<Bytes>) -> String {
     let decoded = method_at(path)
         .zip(message)
         .and_then(|(method, message)| DynamicMessage::decode(method.input(), message).ok());
-    if let Some(message) = decoded {
-        add_message(&mut text, &message);
+    let Some(message) = decoded else { return text };
+    // First, so that long names cannot push it out.
+    if message.has_field_by_name(DRY_RUN) {
+        text = format!("{DRY_RUN}=true");
     }
+    add_message(&mut text, &message);
     text
 }
 
@@ -158,6 +164,18 @@ mod tests {
         };
         let logged = text("/synod.transactions.v1.Transactions/Read", &read);
         assert_eq!(logged, "key_space=orders key=a key_space= key=b");
+    }
+
+    #[test]
+    fn a_dry_run_is_marked_however_long_its_names_are() {
+        use synod_api::synod::apply::v1::ApplyRequest;
+        let logged = |path: &str, dry_run| {
+            let request = ApplyRequest { path: path.to_owned(), dry_run, ..Default::default() };
+            text("/synod.apply.v1.Declarations/Apply", &request)
+        };
+        assert_eq!(logged("a.toml", false), "path=a.toml");
+        assert_eq!(logged("a.toml", true), "dry_run=true path=a.toml");
+        assert!(logged(&"a".repeat(TEXT_BYTES_MAX), true).starts_with("dry_run=true path=a"));
     }
 
     #[test]
