@@ -267,8 +267,10 @@ impl Cluster {
 
     fn welcome(&self, took: Duration, declaration: Option<&Declaration>) -> String {
         let plans = self.running_plans();
+        let identity = self.identity.as_ref();
+        let needs_login = declaration.is_some_and(|file| file.resources.enables_authentication());
         let mut welcome =
-            text::welcome(&self.directory, &plans, self.identity.as_ref(), took, &program());
+            text::welcome(&self.directory, &plans, identity, took, &program(), needs_login);
         welcome += &self.flags.kafka.welcome(&plans);
         welcome.extend(declaration.map(text::applied));
         welcome

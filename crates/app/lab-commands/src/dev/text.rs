@@ -11,13 +11,18 @@ use synod_s3_server::REGION;
 use synod_text::quote;
 use synod_tls::Identity;
 
-/// Returns the message about a running cluster: its nodes, and commands to try.
+/// An access key for a cluster without authentication.
+const ANY_KEY: &str =
+    "  export AWS_ACCESS_KEY_ID=synod\n  export AWS_SECRET_ACCESS_KEY=synod-dev\n";
+
+/// Returns the message about a running cluster: its nodes, and commands to try. `needs_login` says that its file enables authentication.
 pub(super) fn welcome(
     directory: &Directory,
     plans: &[&NodePlan],
     identity: Option<&Identity>,
     took: Duration,
     program: &str,
+    needs_login: bool,
 ) -> String {
     let count = plans.len();
     let nodes = if count == 1 { "node" } else { "nodes" };
@@ -44,7 +49,7 @@ pub(super) fn welcome(
         out.push_str(&format!("Sagas go to {}/api/dtmsvr\n", shown(first.client_url())));
     }
     out.push_str(&zookeeper(plans));
-    out.push_str(&s3(plans, identity, program));
+    out.push_str(&s3(plans, identity, program, needs_login));
     out.push_str(&webhdfs(plans, identity));
     out.push_str(&kafka(plans));
     if let Some(port) = plans.iter().find_map(|plan| plan.dynamodb_port) {
@@ -59,16 +64,14 @@ pub(super) fn welcome(
             "\nPostgreSQL's clients run SQL at postgresql://root@127.0.0.1:{port}/synod\n"
         ));
     }
-    out.push_str(&commands(plans, identity, program));
+    out.push_str(&commands(plans, identity, program, needs_login));
     out
 }
 
-/// Follows the welcome, whose commands and access key assume a cluster without users.
+/// Follows the welcome.
 pub(super) fn applied(declaration: &Declaration) -> String {
     let logins = match declaration.resources.enables_authentication() {
-        true => {
-            " It enables authentication: clients need its users and access keys, and commands --user."
-        }
+        true => " It enables authentication, so clients need its users and access keys.",
         false => "",
     };
     format!("\n{} is applied.{logins}\n", declaration.path)
@@ -85,7 +88,12 @@ fn zookeeper(plans: &[&NodePlan]) -> String {
 }
 
 /// Where clients of S3 connect, and the variables that configure them.
-fn s3(plans: &[&NodePlan], identity: Option<&Identity>, program: &str) -> String {
+fn s3(
+    plans: &[&NodePlan],
+    identity: Option<&Identity>,
+    program: &str,
+    needs_login: bool,
+) -> String {
     let scheme = if identity.is_some() { "https" } else { "http" };
     let url = |plan: &&NodePlan| Some(format!("{scheme}://127.0.0.1:{}", plan.s3_port?));
     let urls: Vec<String> = plans.iter().filter_map(url).collect();
@@ -93,14 +101,19 @@ fn s3(plans: &[&NodePlan], identity: Option<&Identity>, program: &str) -> String
     let authority = identity.map_or(String::new(), |identity| {
         format!("  export AWS_CA_BUNDLE={}\n", shell_word(&identity.certificate))
     });
+    // The file's secrets are not printed: this output often ends up in the log of a CI job.
+    let (key, advice) = if needs_login {
+        ("", "Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to an access key of the file, or")
+    } else {
+        (ANY_KEY, "Any key works until you enable authentication; then")
+    };
     format!(
         "\nS3 clients connect to {}\n\
          \x20 export AWS_ENDPOINT_URL={first}\n\
-         \x20 export AWS_ACCESS_KEY_ID=synod\n\
-         \x20 export AWS_SECRET_ACCESS_KEY=synod-dev\n\
+         {key}\
          \x20 export AWS_DEFAULT_REGION={REGION}\n\
          {authority}\
-         Any key works until you enable authentication; then use `{program} user key create`.\n",
+         {advice} use `{program} user key create`.\n",
         urls.join(",")
     )
 }
@@ -130,7 +143,12 @@ fn shell_word(path: &Path) -> String {
     quote(&std::path::absolute(path).as_deref().unwrap_or(path).display().to_string())
 }
 
-fn commands(plans: &[&NodePlan], identity: Option<&Identity>, program: &str) -> String {
+fn commands(
+    plans: &[&NodePlan],
+    identity: Option<&Identity>,
+    program: &str,
+    needs_login: bool,
+) -> String {
     let all: Vec<String> =
         plans.iter().map(|plan| format!("127.0.0.1:{}", plan.client_port)).collect();
     let all = all.join(",");
@@ -140,14 +158,15 @@ fn commands(plans: &[&NodePlan], identity: Option<&Identity>, program: &str) -> 
     let at = if is_default { String::new() } else { format!(" --endpoints {first}") };
     let believed =
         identity.map(|one| format!(" --cacert {}", one.certificate.display())).unwrap_or_default();
-    let at = format!("{at}{believed}");
+    let login = if needs_login { " --user root" } else { "" };
+    let at = format!("{at}{believed}{login}");
     format!(
         "\nTry, in another terminal:\n\
          \x20 {program} put greeting hello{at}\n\
          \x20 {program} get greeting{at}\n\
          \x20 {program} watch greeting{at}\n\
-         \x20 {program} status --endpoints {all}{believed}\n\
-         \x20 etcdctl --endpoints {all}{believed} endpoint status\n\
+         \x20 {program} status --endpoints {all}{believed}{login}\n\
+         \x20 etcdctl --endpoints {all}{believed}{login} endpoint status\n\
          \nCtrl-C stops the cluster. The same command continues it; --fresh starts a new one.\n"
     )
 }
