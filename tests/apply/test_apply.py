@@ -1,5 +1,6 @@
 """`synod apply`, and the same file as a flag of `start` and `dev`."""
 
+import json
 import pathlib
 import re
 import urllib.error
@@ -14,6 +15,7 @@ from tests.harness.paths import ROOT
 from tests.harness.processes import output_of, started
 from tests.harness.run import Run
 from tests.harness.s3 import AccessKey, Gateway
+from tests.streams.installs import library
 from tests.tables.client import Dynamo
 
 PORTS = ("s3", "kafka", "dynamodb", "metrics")
@@ -112,6 +114,21 @@ def test_command(run: Run) -> None:
             assert KEY.secret not in text and "the password of shop" not in text
 
 
+def test_dry_runs_in_the_audit_log(run: Run) -> None:
+    """Synod's own are marked, and Kafka's are left out."""
+    kafka = library("confluent_kafka.admin")
+    with run.cluster(size=1, ports=PORTS, has_bucket=False, user=None) as cluster:
+        admin = kafka.AdminClient({"bootstrap.servers": cluster.brokers()})
+        admin.create_topics([kafka.NewTopic("validated", 1)], validate_only=True)["validated"].result(TIMEOUT_SECONDS)
+        apply(cluster, 'topic = [{ name = "orders" }]', "--dry-run")
+        apply(cluster, 'topic = [{ name = "orders" }]')
+        wait_for("the three lines are written", lambda: audit_log(cluster).count("Declarations/Apply") >= 3)
+        lines = [json.loads(line) for line in audit_log(cluster).splitlines()]
+        assert [it["resource"] for it in lines if it["request"].endswith("Declarations/Apply")] == [
+            "dry_run=true path=resources.toml", "topic=orders", "path=resources.toml"]
+        assert "validated" not in audit_log(cluster)
+
+
 def audit_log(cluster: Cluster) -> str:
     return "".join(path.read_text() for path in (cluster.directory / "n1").rglob("audit*") if path.is_file())
 
@@ -193,6 +210,17 @@ def test_start(run: Run) -> None:
         assert "exists with the key" in (cluster.directory / "n3.log").read_text()
 
 
+def test_lost_races_are_quiet(run: Run) -> None:
+    """Five nodes race to create each kind of resource. `retries.rs` tests a race that is lost after a long time."""
+    topics = "".join(f'[[topic]]\nname = "topic-{number}"\n' for number in range(30))
+    with run.nodes("--apply=resources.toml", ports=PORTS, size=5) as cluster:
+        write(cluster, SECURED + topics)
+        cluster.start(*cluster.members)
+        assert apply(cluster, SECURED + topics, "--dry-run") == {}
+        for name in cluster.members:
+            assert "already exists" not in (cluster.directory / f"{name}.log").read_text()
+
+
 def test_not_ready_before_it_is_applied(run: Run) -> None:
     """Without a majority, the probe names the file as a reason."""
     def expect_unready() -> None:
@@ -223,6 +251,9 @@ def test_dev_with_the_file_of_the_guide(synod: str, directory: pathlib.Path) -> 
     log = directory / "dev.log"
     with started([synod, "dev", "--nodes=1", "--apply=resources.toml"], log, cwd=directory) as dev:
         wait_for("the cluster runs", lambda: "is applied" in log.read_text() or dev.poll() is not None)
+        banner = log.read_text()
+        assert "export AWS_ENDPOINT_URL=" in banner and "export AWS_ACCESS_KEY_ID" not in banner
+        assert KEY.secret not in banner and "put greeting hello --user root" in banner
         Gateway("127.0.0.1", 9000, KEY).request("PUT", "uploads/cat", b"meow").expect(200, "a put")
         printed = output_of([synod, "apply", "resources.toml", "--user", ":".join(ROOT_USER)], cwd=directory)
         assert {line.split("\t")[2] for line in printed.splitlines()} == {"keep"}

@@ -27,6 +27,8 @@ pub enum ErrorKind {
     OldCluster,
     /// The cluster is unavailable, or has changed since it was compared with the file.
     Transient,
+    /// Another node or client has created a resource since that comparison.
+    LostRace,
 }
 
 impl Error {
@@ -36,10 +38,6 @@ impl Error {
 
     pub(crate) fn refused(text: impl Display) -> Self {
         Self::new(ErrorKind::Refused, text)
-    }
-
-    fn of_service(is_transient: bool, text: impl Display) -> Self {
-        Self::new(if is_transient { ErrorKind::Transient } else { ErrorKind::Refused }, text)
     }
 
     /// Names the file and the line.
@@ -58,8 +56,11 @@ impl From<ChangeRefusal> for Error {
         let status = failure(Failure::Refused(Refused::Accounts(refusal)));
         let text =
             status.message().trim_start_matches("etcdserver: ").trim_start_matches("synod: ");
-        let is_race = matches!(refusal, ChangeRefusal::UserExists | ChangeRefusal::RoleExists);
-        Self::of_service(is_race, text)
+        let kind = match refusal {
+            ChangeRefusal::UserExists | ChangeRefusal::RoleExists => ErrorKind::LostRace,
+            _ => ErrorKind::Refused,
+        };
+        Self::new(kind, text)
     }
 }
 
@@ -77,25 +78,34 @@ impl From<Failure> for Error {
 impl From<synod_files_server::Error> for Error {
     fn from(error: synod_files_server::Error) -> Self {
         use synod_files_server::Error::{Busy, Unavailable, Unknown};
-        Self::of_service(matches!(error, Unavailable(_) | Busy | Unknown), error)
+        // Creating a bucket that exists is no error.
+        let kind = match error {
+            Unavailable(_) | Busy | Unknown => ErrorKind::Transient,
+            _ => ErrorKind::Refused,
+        };
+        Self::new(kind, error)
     }
 }
 
 impl From<synod_table_rules::Error> for Error {
     fn from(error: synod_table_rules::Error) -> Self {
-        use synod_table_rules::Error::{Denied, DiskFull, Fatal, Invalid, Limit};
-        let is_final = matches!(error, Invalid(_) | Limit(_) | Denied(_) | DiskFull | Fatal(_));
-        Self::of_service(!is_final, error)
+        use synod_table_rules::Error::{Denied, DiskFull, Fatal, InUse, Invalid, Limit};
+        let kind = match error {
+            Invalid(_) | Limit(_) | Denied(_) | DiskFull | Fatal(_) => ErrorKind::Refused,
+            InUse(_) => ErrorKind::LostRace,
+            _ => ErrorKind::Transient,
+        };
+        Self::new(kind, error)
     }
 }
 
 impl From<synod_kafka_rules::Error> for Error {
     fn from(error: synod_kafka_rules::Error) -> Self {
-        let transient = [
-            ErrorCode::TOPIC_ALREADY_EXISTS,
-            ErrorCode::LEADER_NOT_AVAILABLE,
-            ErrorCode::REQUEST_TIMED_OUT,
-        ];
-        Self::of_service(transient.contains(&error.code), error)
+        let kind = match error.code {
+            ErrorCode::TOPIC_ALREADY_EXISTS => ErrorKind::LostRace,
+            ErrorCode::LEADER_NOT_AVAILABLE | ErrorCode::REQUEST_TIMED_OUT => ErrorKind::Transient,
+            _ => ErrorKind::Refused,
+        };
+        Self::new(kind, error)
     }
 }

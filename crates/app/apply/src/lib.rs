@@ -10,11 +10,12 @@
 //! - Every change goes through its service, with the rights of the caller.
 //!
 //! # Tests
-//! `tests/apply/` at the root applies files to real nodes.
+//! `retries.rs` tests when attempts end. `tests/apply/` at the root applies files to real nodes.
 
 mod buckets;
 mod calls;
 mod error;
+mod retries;
 mod tables;
 mod task;
 mod topics;
@@ -24,9 +25,9 @@ pub use calls::add_calls;
 pub use error::{Error, ErrorKind};
 pub use synod_api::synod::apply::v1::Outcome;
 
-use futures::future::try_join4;
+use futures::future::join4;
+use retries::Retries;
 use std::sync::Arc;
-use std::time::Duration;
 use synod_access::{Access, AccessControl};
 use synod_declaration::Declaration;
 use synod_feed_server::Feeds;
@@ -39,15 +40,6 @@ use tonic::codegen::http::Extensions;
 
 /// The cluster version that brings chosen access keys.
 const CLUSTER_VERSION: u32 = 5;
-
-/// For how long attempts are retried: several elections, and the founding of a group.
-const RETRY_TIMEOUT: Duration = Duration::from_secs(20);
-
-/// The first pause between two attempts. A node that has just started needs about so long for its first groups.
-const RETRY_DELAY_MIN: Duration = Duration::from_millis(10);
-
-/// The longest one. Each attempt verifies the passwords again.
-const RETRY_DELAY_MAX: Duration = Duration::from_millis(250);
 
 /// The services of a node that have declared resources.
 #[derive(Clone)]
@@ -101,8 +93,7 @@ impl Applier {
         is_dry_run: bool,
     ) -> Result<Vec<Outcome>, Error> {
         let attempt = Attempt { services: self, caller, declaration };
-        let deadline = Instant::now() + RETRY_TIMEOUT;
-        let mut delay = RETRY_DELAY_MIN;
+        let mut retries = Retries::new(Instant::now());
         // Of the first complete plan: later ones lack what it has done.
         let mut outcomes = None;
         loop {
@@ -114,13 +105,11 @@ impl Applier {
                 }
                 Err(error) => Err(error),
             };
-            match result {
-                Ok(()) => return Ok(outcomes.expect("a plan has run")),
-                Err(error) if error.kind == ErrorKind::Transient && Instant::now() < deadline => {}
-                Err(error) => return Err(Error { may_have_changed: outcomes.is_some(), ..error }),
-            }
+            let Err(error) = result else { return Ok(outcomes.expect("a plan has run")) };
+            let Some(delay) = retries.delay_after(&error, Instant::now()) else {
+                return Err(Error { may_have_changed: outcomes.is_some(), ..error });
+            };
             sleep(delay).await;
-            delay = RETRY_DELAY_MAX.min(delay * 3 / 2);
         }
     }
 }
@@ -152,8 +141,11 @@ impl Plan<'_> {
 
     async fn run(self, caller: &Access) -> Result<(), Error> {
         let run = |tasks| run_in_order(tasks, caller);
-        // Each service has its own groups, so their syncs overlap.
-        try_join4(run(self.buckets), run(self.tables), run(self.topics), run(self.users)).await?;
+        // Each service has its own groups, so their syncs overlap. A failure in one does not interrupt the others, whose changes
+        // would then be missing from the audit log.
+        let (buckets, tables, topics, users) =
+            join4(run(self.buckets), run(self.tables), run(self.topics), run(self.users)).await;
+        buckets.and(tables).and(topics).and(users)?;
         // Feeds need their sources, and their user.
         run(self.feeds).await?;
         // Last, because a caller without a login loses its rights.
