@@ -8,6 +8,12 @@ use toml::{Spanned, Value};
 /// The least similarity of a key that is suggested for an unknown one: at most half of its letters differ.
 const SIMILARITY_MIN: f64 = 0.5;
 
+/// The advice for a value such as a path of Windows.
+pub const BACKSLASH_ADVICE: &str = r"in double quotes, a backslash begins an escape: use single quotes, as in 'C:\data', or double each backslash";
+
+/// Parts of the parser's messages about a wrong escape. An escaped quote at the end of a string leaves it open.
+const ESCAPE_ERRORS: [&str; 3] = ["escaped value", "unicode", "invalid basic string"];
+
 /// One key of a file.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Setting<'a> {
@@ -47,7 +53,7 @@ pub fn parse<'a>(file: &'a Path, text: &str, known: &[&str]) -> Result<Vec<Setti
     let table: BTreeMap<Spanned<String>, Value> = toml::from_str(text).map_err(|error| {
         let place = at(error.span().map_or(0, |span| span.start), String::new());
         let typed = text.lines().nth(place.line - 1).unwrap_or_default();
-        if let Err(why) = check_visible(typed) {
+        if let Err(why) = check_typing(typed, error.message()) {
             return place.error(why);
         }
         place.error(format!("{}; write each setting once, as key = \"value\"", error.message()))
@@ -66,8 +72,17 @@ pub fn line_at(text: &str, offset: usize) -> usize {
     1 + text.bytes().take(offset).filter(|byte| *byte == b'\n').count()
 }
 
+/// Explains common mistakes in the `line` at which the parser has stopped with `message`.
+pub fn check_typing(line: &str, message: &str) -> Result<(), String> {
+    check_visible(line)?;
+    if line.contains('\\') && ESCAPE_ERRORS.iter().any(|part| message.contains(part)) {
+        return Err(BACKSLASH_ADVICE.to_owned());
+    }
+    Ok(())
+}
+
 /// Refuses a line with a character that an editor does not show, as text from a web page may have.
-pub fn check_visible(line: &str) -> Result<(), String> {
+fn check_visible(line: &str) -> Result<(), String> {
     let is_hidden = |character: &char| *character != '\t' && synod_text::is_hidden(*character);
     let Some(hidden) = line.chars().find(is_hidden) else { return Ok(()) };
     Err(format!("it has the invisible character U+{:04X}: type it again", u32::from(hidden)))

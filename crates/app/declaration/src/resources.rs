@@ -1,6 +1,7 @@
 //! The entries of the file. An absent setting leaves an existing resource as it is.
 
 use crate::Secret;
+use crate::syntax::MISPLACED_AUTHENTICATION;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 use std::collections::BTreeMap;
@@ -139,6 +140,9 @@ impl<'de> Deserialize<'de> for TopicConfig {
     fn deserialize<D: Deserializer<'de>>(input: D) -> Result<Self, D::Error> {
         let mut config = Self::default();
         for (name, value) in toml::Table::deserialize(input)? {
+            if name == "authentication" {
+                return Err(Error::custom(MISPLACED_AUTHENTICATION));
+            }
             config.add(name, value);
         }
         Ok(config)

@@ -3,6 +3,7 @@
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 use std::path::Path;
+use synod_cli::settings_file::BACKSLASH_ADVICE;
 use toml::Value;
 
 const FORMS: &str = "write a text in quotes, { env = \"VARIABLE\" } or { file = \"PATH\" }";
@@ -36,6 +37,10 @@ impl Secret {
                 .ok()
                 .filter(|value| !value.is_empty())
                 .ok_or_else(|| format!("the variable {name} is not set, or empty")),
+            // "secrets\token" is valid TOML, with a tab in it.
+            Self::File(path) if path.contains(char::is_control) => {
+                Err(format!("the path has a control character; {BACKSLASH_ADVICE}"))
+            }
             Self::File(path) => {
                 let file = declaration.with_file_name(path);
                 synod_text::read_secret(&file)

@@ -2,7 +2,7 @@
 
 use crate::Resources;
 use std::fmt::Display;
-use synod_cli::settings_file::{check_visible, line_at, most_similar};
+use synod_cli::settings_file::{check_typing, line_at, most_similar};
 
 /// Serde's terms, and those of the file.
 const REWORDINGS: [(&str, &str); 5] = [
@@ -12,6 +12,9 @@ const REWORDINGS: [(&str, &str); 5] = [
     ("expected a boolean", "expected true or false, without quotes"),
     ("expected a sequence", "expected a list in brackets"),
 ];
+
+/// TOML has no way back to the top level after a heading.
+pub(crate) const MISPLACED_AUTHENTICATION: &str = "`authentication` is below the heading of an entry, so it counts as a key of that entry: move it to the first line of the file";
 
 pub(crate) fn parse(path: &str, text: &str) -> Result<Resources, String> {
     if text.trim().is_empty() {
@@ -36,8 +39,11 @@ pub(crate) fn error_in_line(path: &str, line: usize, why: impl Display) -> Strin
 
 /// `typed` is the line in which the parser has stopped.
 fn explain(message: &str, typed: &str) -> String {
-    if let Err(why) = check_visible(typed) {
+    if let Err(why) = check_typing(typed, message) {
         return why;
+    }
+    if message.starts_with("unknown field `authentication`") {
+        return MISPLACED_AUTHENTICATION.to_owned();
     }
     if message.starts_with("unknown field") {
         return suggest("key", message);

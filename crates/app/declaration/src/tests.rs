@@ -68,10 +68,32 @@ fn an_error_has_its_line_and_says_what_to_write() {
         ("[[topic]]\nname = 'a'\npartitions = '3'", "expected a number from 1 to 65535"),
         ("```toml\n[[topic]]", "line 1: this line marks a block of Markdown"),
         (" \n", "f is empty"),
+        ("[[user]]\nname = 'a'\nauthentication = true", "line 3: `authentication` is below"),
+        ("[[topic]]\nname = 'a'\n[topic.config]\nauthentication = true", "to the first line"),
     ];
     for (text, expected) in cases {
         let error = error_of(text);
         assert!(error.contains(expected), "{text:?}: {error}");
+    }
+}
+
+#[test]
+fn a_path_of_windows_needs_single_quotes() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("resources.toml");
+    for path in [r"C:\Users\ann", r"C:\data", r"C:\xyz", r"C:\temp\new"] {
+        let text = format!("[[user]]\nname = 'a'\npassword = {{ file = \"{path}\" }}\n");
+        std::fs::write(&file, text).unwrap();
+        let error = Declaration::read(&file).err().expect("the file is refused");
+        assert!(error.contains("line 3") && error.contains("use single quotes"), "{path}: {error}");
+    }
+}
+
+#[test]
+fn a_file_of_settings_has_the_same_advice_for_backslashes() {
+    for text in [r#"data-dir = "C:\Users""#, r#"data-dir = "C:\""#] {
+        let error = settings_file::parse("f".as_ref(), text, &["data-dir"]).unwrap_err();
+        assert!(error.contains("use single quotes"), "{error}");
     }
 }
 
