@@ -4,6 +4,9 @@
 //! - The `ready` line, systemd's notification and `/readyz` wait until the file is applied.
 //! - No client is served before the file has enabled authentication.
 
+#[cfg(test)]
+mod tests;
+
 use crate::exit::Failed;
 use futures::future::BoxFuture;
 use std::path::Path;
@@ -18,7 +21,7 @@ use tracing::{info, warn};
 
 /// For how long connections of clients wait for the file. If it takes longer, the cluster probably lacks its majority, and an operator
 /// needs the ports to see why.
-const CLIENTS_WAIT_MAX: Duration = Duration::from_secs(30);
+pub(crate) const CLIENTS_WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// The pause after the cluster has been unavailable for many attempts, or is too old.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -61,10 +64,10 @@ impl Applying {
         Self { work: Some(Box::pin(work)), enables_authentication, node }
     }
 
-    /// Completes once clients may be served.
-    pub(crate) async fn before_clients(&mut self) -> Result<(), Failed> {
+    /// Completes once clients may be served. See [`CLIENTS_WAIT_MAX`] for `wait_max`.
+    pub(crate) async fn before_clients(&mut self, wait_max: Duration) -> Result<(), Failed> {
         loop {
-            if let Ok(result) = timeout(CLIENTS_WAIT_MAX, self.finish()).await {
+            if let Ok(result) = timeout(wait_max, self.finish()).await {
                 return result;
             }
             if !self.enables_authentication || self.node.checks_rights() {

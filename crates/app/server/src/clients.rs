@@ -178,7 +178,7 @@ pub(crate) async fn serve_clients(
             root_password::secure(node, &password, cost, audit).await?;
             tasks.spawn(root_password::warn_if_unused(node.clone(), password));
         }
-        applying.before_clients().await
+        applying.before_clients(plan.clients_wait_max).await
     };
     let early_end = tokio::select! {
         biased;

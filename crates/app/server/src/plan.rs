@@ -1,5 +1,6 @@
 //! Checks the flags and fills in defaults, before anything is touched. It reads the keys for tokens, and writes nothing.
 
+use crate::apply::CLIENTS_WAIT_MAX;
 use crate::compute_flags::ComputeFlags;
 use crate::files::FilesFlags;
 use crate::flags::{ClusterState, StartFlags};
@@ -95,6 +96,8 @@ pub struct Plan {
     pub(crate) root_password_file: Option<PathBuf>,
     /// The file of `--apply`.
     pub(crate) declaration_file: Option<PathBuf>,
+    /// For how long clients wait for that file. Only tests change it.
+    pub(crate) clients_wait_max: Duration,
     pub(crate) journal: Option<PathBuf>,
     pub(crate) exit_with_stdin: bool,
     pub(crate) service_name: Option<String>,
@@ -264,6 +267,7 @@ impl Plan {
             logins,
             root_password_file: flags.logins.root_password_file,
             declaration_file: flags.declaration_file,
+            clients_wait_max: CLIENTS_WAIT_MAX,
             journal: flags.journal,
             exit_with_stdin: flags.exit_with_stdin,
             service_name: flags.service_name,
