@@ -197,9 +197,29 @@ def racing_creators(c: Cases) -> None:
     c.equal("all writes", sorted(events(records)), [f"INSERT {it}" for it in "abcd"])
 
 
+def racing_enablers(c: Cases) -> None:
+    """Each request asks for another view. The second round follows a disabled stream."""
+    def attempt(view: str) -> Stream | Refused:
+        try:
+            return enable(c.client, c.table, view)
+        except Refused as error:
+            return error
+
+    c.client.create(c.table, "id:S")
+    for count in (1, 2):
+        with concurrent.futures.ThreadPoolExecutor(len(IMAGES)) as pool:
+            results = dict(zip(IMAGES, pool.map(attempt, IMAGES), strict=True))
+        errors = [(it.code, "already has an enabled" in str(it)) for it in results.values() if isinstance(it, Refused)]
+        assert errors == [("ValidationException", True)] * (len(IMAGES) - 1), results
+        [(view, stream)] = [(view, it) for view, it in results.items() if isinstance(it, Stream)]
+        c.equal("the view of the winner", stream.describe()["StreamViewType"], view)
+        c.equal("the streams", len(c.client.call("ListStreams", TableName=c.table)["Streams"]), count)
+        c.call("UpdateTable", **DISABLED)
+
+
 def test_operations(run: Run) -> None:
     """Records have DynamoDB's fields. Iterators begin where they should, and a stream ends with its last change."""
-    check(run, fields, expiry, iterators, lifecycle, racing_creators)
+    check(run, fields, expiry, iterators, lifecycle, racing_creators, racing_enablers)
 
 
 def test_each_change_once_and_in_order(run: Run) -> None:

@@ -6,7 +6,7 @@ pub use sweep::TopicKeys;
 
 use crate::items::ItemChange;
 use crate::messages::Reporter;
-use crate::{Position, Source};
+use crate::{Position, Source, split_source};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -119,7 +119,8 @@ impl Follower {
                 Some(it) if it.epoch == feed.start.epoch => it,
                 _ => Position::at(feed, lane.source),
             };
-        let source = Source::parse(&feed.key_space, &feed.source).map_err(Interruption::Retry)?;
+        let (source, _) = split_source(feed);
+        let source = Source::parse(&feed.key_space, source).map_err(Interruption::Retry)?;
         let ranges = feed
             .table
             .as_ref()

@@ -24,4 +24,4 @@ mod tests;
 pub use follower::{Follower, Interruption, Lane, STEP_BYTES, Step, TopicKeys};
 pub use position::Position;
 pub use source::Source;
-pub use stream::{read_stream, stream_label};
+pub use stream::{read_stream, split_source, stream_label, stream_source};

@@ -1,10 +1,29 @@
 //! Reads the topic of a table's feed as the stream of that table.
 
+use synod_kafka_rules::feed::{Feed, TABLE_SCHEME};
 use synod_kafka_wire::records;
 use synod_mvcc::Reader;
 use synod_partitions::PartitionId;
-use synod_table_rules::StreamPage;
 use synod_table_rules::limits::PAGE_BYTES_MAX;
+use synod_table_rules::{StreamPage, StreamView};
+
+/// Separates the table from the view in the source of a stream. No table has it in its name.
+const VIEW_SEPARATOR: char = '#';
+
+/// The source of a stream's feed, which also stores its view.
+#[must_use]
+pub fn stream_source(table: &str, view: StreamView) -> String {
+    format!("{TABLE_SCHEME}{table}{VIEW_SEPARATOR}{}", view.name())
+}
+
+/// The source of a feed as [`Source::parse`](crate::Source::parse) takes it, and the view if the feed is that of a stream.
+#[must_use]
+pub fn split_source(feed: &Feed) -> (&str, Option<StreamView>) {
+    match feed.source.split_once(VIEW_SEPARATOR) {
+        Some((source, view)) if feed.table.is_some() => (source, StreamView::named(view)),
+        _ => (&feed.source, None),
+    }
+}
 
 /// The label of a stream that was created at this time, in milliseconds since 1970. DynamoDB's has no time zone.
 #[must_use]

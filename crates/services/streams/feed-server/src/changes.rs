@@ -10,7 +10,7 @@ use std::time::Duration;
 use synod_access::{Access, Failure, Refused};
 use synod_auth::{Denied, Need, TableUse};
 use synod_consensus::GroupId;
-use synod_feed_rules::{Position, Source};
+use synod_feed_rules::{Position, Source, split_source};
 use synod_kafka_rules::Error;
 use synod_kafka_rules::feed::{Feed, Start, State, Stop, TableStart};
 use synod_kafka_rules::topics::Topic;
@@ -99,12 +99,13 @@ impl Feeds {
         wanted: &WantedStart,
     ) -> Result<(), Error> {
         let (topic, mut feed) = self.existing(name).await?;
-        let reader = self.open(user, (&feed.key_space, &feed.source), wanted).await?;
+        let (source, _) = split_source(&feed);
+        let reader = self.open(user, (&feed.key_space, source), wanted).await?;
         if !wanted.has_snapshot && wanted.revision.is_none() {
             self.check_continues(&topic, &feed, reader.group()).await?;
         } else if feed.stop().is_some() {
             let (start, table) =
-                self.start_of(reader.group(), (&feed.key_space, &feed.source), wanted).await?;
+                self.start_of(reader.group(), (&feed.key_space, source), wanted).await?;
             (feed.start, feed.table) = (Start { epoch: feed.start.epoch + 1, ..start }, table);
         } else {
             return Err(invalid(format!(

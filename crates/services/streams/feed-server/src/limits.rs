@@ -73,7 +73,7 @@ pub(crate) const LAST_CHANGES_WAIT: Duration = Duration::from_secs(10);
 /// For how long the stream of a table keeps a record, as in DynamoDB.
 pub(crate) const STREAM_RETENTION: Duration = Duration::from_hours(24);
 
-/// How much of a table's name the topic of its stream has. The rest of the topic's name needs up to 70 bytes, of 249.
+/// How much of a table's name the topic of its stream has. The rest of the topic's name needs up to 49 bytes, of 249.
 pub(crate) const STREAM_TABLE_BYTES_MAX: usize = 150;
 
 /// How long a read of a stream waits for acknowledged changes. It outlasts the start of a new feed on a busy machine.

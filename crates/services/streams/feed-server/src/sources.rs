@@ -3,7 +3,7 @@
 use crate::Feeds;
 use std::collections::BTreeSet;
 use synod_consensus::GroupId;
-use synod_feed_rules::Lane;
+use synod_feed_rules::{Lane, split_source};
 use synod_kafka_rules::feed::{Feed, TABLE_SCHEME};
 use synod_kafka_rules::topics::Topic;
 use synod_table_rules::changes::History;
@@ -41,11 +41,9 @@ impl Feeds {
 
     /// The table of a feed, by this node's catalog; `None` if it was deleted.
     pub(crate) fn table_of(&self, feed: &Feed) -> Result<Option<Table>, Error> {
-        match self
-            .tables
-            .as_node()
-            .entry(feed.source.strip_prefix(TABLE_SCHEME).unwrap_or_default())
-        {
+        let (source, _) = split_source(feed);
+        let name = source.strip_prefix(TABLE_SCHEME).unwrap_or_default();
+        match self.tables.as_node().entry(name) {
             Err(Error::NotFound(_)) => Ok(None),
             entry => Ok(Some(entry?.table)
                 .filter(|table| feed.table.as_ref().is_some_and(|it| it.id == table.id))),

@@ -12,7 +12,7 @@ use futures::future::BoxFuture;
 use std::sync::Arc;
 use synod_auth::TABLE_STREAM_PREFIX;
 use synod_consensus::GroupId;
-use synod_feed_rules::stream_label;
+use synod_feed_rules::{split_source, stream_label, stream_source};
 use synod_kafka_rules::feed::{Feed, Start, State, Stop, TABLE_SCHEME, TableStart};
 use synod_kafka_rules::settings::Settings;
 use synod_kafka_rules::topics::{Topic, Topics};
@@ -22,24 +22,23 @@ use synod_table_rules::{Error, Result, Stream, StreamPage, StreamView, Table};
 use synod_table_server::TableStreams;
 use tokio::time::timeout;
 
-/// The name ends with what the feed does not store. Two nodes that enable the same stream at once choose the same one.
-fn topic_name(table: &str, table_id: u64, number: u64, view: StreamView) -> String {
-    let view = view.name();
-    format!("{TABLE_STREAM_PREFIX}{table:.STREAM_TABLE_BYTES_MAX$}.{table_id:016x}.{number}.{view}")
+/// The name has nothing that a request chooses, such as the view. So requests that enable a table's stream at once create the same
+/// topic, and only one succeeds.
+fn topic_name(table: &str, table_id: u64, number: u64) -> String {
+    format!("{TABLE_STREAM_PREFIX}{table:.STREAM_TABLE_BYTES_MAX$}.{table_id:016x}.{number}")
 }
 
 /// The stream that a topic stores, if it stores one.
 fn stream_of(topic: &Topic) -> Option<Stream> {
-    let mut parts = topic.name.strip_prefix(TABLE_STREAM_PREFIX)?.rsplit('.');
-    let view = StreamView::named(parts.next()?)?;
-    let number = parts.next()?.parse().ok()?;
+    let (_, number) = topic.name.strip_prefix(TABLE_STREAM_PREFIX)?.rsplit_once('.')?;
     let feed = topic.feed.as_ref()?;
+    let (source, view) = split_source(feed);
     let created_ms = topic.created_ms?;
     Some(Stream {
-        table: feed.source.strip_prefix(TABLE_SCHEME)?.to_owned(),
+        table: source.strip_prefix(TABLE_SCHEME)?.to_owned(),
         table_id: feed.table.as_ref()?.id,
-        number,
-        view,
+        number: number.parse().ok()?,
+        view: view?,
         created_ms: created_ms.unsigned_abs(),
         label: stream_label(created_ms),
         is_enabled: feed.stop().is_none(),
@@ -133,7 +132,7 @@ impl Feeds {
     /// By this node's topics, from which the caller has the stream.
     fn topic_of(&self, stream: &Stream) -> Result<Arc<Topic>> {
         let topics = self.streams.topics().map_err(|_| Error::Unavailable)?;
-        let name = topic_name(&stream.table, stream.table_id, stream.number, stream.view);
+        let name = topic_name(&stream.table, stream.table_id, stream.number);
         let gone =
             || Error::NotFound("Requested resource not found: the stream has expired".into());
         topics.by_name(&name).cloned().ok_or_else(gone)
@@ -191,7 +190,8 @@ impl Feeds {
         view: StreamView,
         feed: Feed,
     ) -> Result<Stream> {
-        let name = topic_name(&table.name, table.id, number, view);
+        let name = topic_name(&table.name, table.id, number);
+        let feed = Feed { source: stream_source(&table.name, view), ..feed };
         let retention_ms = STREAM_RETENTION.as_millis().to_string();
         let settings = Settings::parse([("retention.ms", retention_ms.as_str())]);
         match self.streams.create_topic(&self.node, &name, 1, settings, Some(feed)).await {
