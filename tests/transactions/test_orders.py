@@ -148,9 +148,8 @@ def test_keys_files_messages_and_feeds_agree(run: Run) -> None:
             return Program(cluster, f"clerk-{first}", lambda done: (program, first + done, first + share, ITEMS))
 
         def counter(number: int) -> Program:
-            return Program(
-                cluster, f"counter-{number}", lambda _: (ROOT / "docs/examples/orders/count.py", cluster.brokers())
-            )
+            words = (ROOT / "docs/examples/orders/count.py", cluster.brokers(), "session.timeout.ms=6000")
+            return Program(cluster, f"counter-{number}", lambda _: words)
 
         def are_counted() -> None:
             sold = client(cluster).read(*(f"sold/{it}" for it in range(ITEMS)))

@@ -4,6 +4,7 @@ import contextlib
 import http.server
 import json
 import os
+import re
 import shutil
 import ssl
 import subprocess
@@ -30,9 +31,10 @@ from tests.harness.checks import in_parallel, wait_for
 from tests.harness.cluster import ROOT_USER, Cluster
 from tests.harness.installs import run_outside
 from tests.harness.paths import ROOT
+from tests.harness.processes import Command, started
 from tests.harness.run import Run
 from tests.sagas.api import send
-from tests.streams.installs import library
+from tests.streams.installs import library, python
 from tests.transactions.topics import ALL_PORTS, add_user, client
 
 
@@ -184,6 +186,23 @@ def test_a_consumer_processes_each_message_once(run: Run) -> None:
         login = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "SCRAM-SHA-256", "sasl.username": "root"}
         with pytest.raises(Refused, match="cannot log in.*wrong user or password"):
             consume(synod, "orders", take, {**settings, **login, "sasl.password": "wrong"})
+
+
+@pytest.mark.parametrize("protocol", ["classic", "consumer"])
+def test_the_counter_names_a_missing_topic_and_waits_for_it(run: Run, protocol: str) -> None:
+    with run.cluster(ports=("kafka",), size=1) as cluster:
+        cluster.run("topic", "create", "order")
+        log = run.directory / "count.log"
+        example = ROOT / "docs/examples/orders/count.py"
+        settings = [f"group.protocol={protocol}", "topic.metadata.refresh.interval.ms=500"]
+        variables = {"PYTHONPATH": str(ROOT / "sdk/python/src"), "SYNOD_ENDPOINTS": cluster.addresses()[0]}
+        command: Command = [python(), "-B", example, cluster.brokers(), *settings]
+        with started(command, log, env=os.environ | variables) as counter:
+            wait_for("the counter warns", lambda: "did you mean" in log.read_text() or counter.poll() is not None)
+            assert re.search("waiting for the topic 'orders'.*did you mean 'order'", log.read_text()), log.read_text()
+            cluster.run("topic", "create", "orders")
+            client(cluster).commit(Commit().produce("orders", "tea"))
+            wait_for("the order is counted", lambda: client(cluster).get("sold/tea") == b"1")
 
 
 @pytest.mark.smoke

@@ -6,6 +6,7 @@ committed offset says whether a message has been processed, after a crash, a reb
 
 import contextlib
 import dataclasses
+import difflib
 import importlib
 import logging
 import threading
@@ -19,10 +20,14 @@ from synod._errors import Refused, Unavailable, Unknown
 POLL_SECONDS = 0.5
 # Outlasts an election.
 OFFSET_FETCH_SECONDS = 10.0
+# The longest wait for the list of topics. It delays `stop` and the report of a refused login.
+TOPIC_LIST_SECONDS = 2.0
 # The client has retried by itself before, so this only prevents a busy loop.
 RETRY_SECONDS = 0.1
 # How a node refuses a login. The client reports a connection that breaks during a login with the same code.
 REFUSED_LOGIN = "Authentication failed: "
+# Makes a subscription a regular expression.
+PATTERN_PREFIX = "^"
 
 log = logging.getLogger("synod")
 
@@ -45,8 +50,8 @@ def consume(client: Client, topics: str | Sequence[str], function: Callable[[Tra
     """Runs a function as a transaction for each message, until `stop` is set. Each takes effect exactly once.
 
     `settings` are those of confluent-kafka's consumer, with at least `bootstrap.servers` and `group.id`. Failures of
-    nodes are retried without end. Any other error, also one of the function, is raised, and leaves its message as the
-    next one of the group.
+    nodes are retried without end, and a topic that does not exist is waited for; both log a warning. Any other error,
+    also one of the function, is raised, and leaves its message as the next one of the group.
     """
     if missing := [name for name in ("bootstrap.servers", "group.id") if not settings.get(name)]:
         raise ValueError(f"the settings of the consumer lack {' and '.join(missing)}")
@@ -68,8 +73,10 @@ def consume(client: Client, topics: str | Sequence[str], function: Callable[[Tra
 
     complete = {"auto.offset.reset": "earliest", **settings, "enable.auto.commit": False, "error_cb": on_error}
     with contextlib.closing(kafka.Consumer(complete)) as consumer:
-        consumer.subscribe([topics] if isinstance(topics, str) else list(topics))
-        member = _Member(kafka, consumer, str(settings["group.id"]))
+        subscription = [topics] if isinstance(topics, str) else list(topics)
+        consumer.subscribe(subscription)
+        names = [name for name in subscription if not name.startswith(PATTERN_PREFIX)]
+        member = _Member(kafka, consumer, str(settings["group.id"]), names)
         _Processor(client, member, function, stop or threading.Event()).run()
 
 
@@ -80,8 +87,11 @@ class _Member:
     kafka: Any
     consumer: Any
     group: str
+    unchecked_topics: list[str]
 
     def poll(self) -> Message | None:
+        if self.unchecked_topics:
+            self.warn_of_missing_topics()
         found = self.consumer.poll(POLL_SECONDS)
         if found is None:
             return None
@@ -91,6 +101,21 @@ class _Member:
             return None
         return Message(found.topic(), found.partition(), found.offset(), found.key(), found.value(),
                        found.headers() or [])
+
+    def warn_of_missing_topics(self) -> None:
+        """The client itself reports none with the consumer protocol. If no node responds, the next poll asks again."""
+        try:
+            # Asking for one topic could create it.
+            existing = list(self.consumer.list_topics(timeout=TOPIC_LIST_SECONDS).topics)
+        except self.kafka.KafkaException:
+            return
+        for name in self.unchecked_topics:
+            if name not in existing:
+                similar = difflib.get_close_matches(name, existing, n=1)
+                advice = f"did you mean {similar[0]!r}?" if similar else "check its name, or create it"
+                log.warning("waiting for the topic %r, which does not exist or is hidden from this user: %s",
+                            name, advice)
+        self.unchecked_topics = []
 
     def committed_offset(self, message: Message) -> int:
         """The offset of the group in the message's partition; 0 if it has none."""
