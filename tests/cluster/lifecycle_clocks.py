@@ -3,10 +3,13 @@
 import datetime
 import json
 import time
+from typing import TYPE_CHECKING
 
-from tests.cluster.lifecycle_data import Topics
 from tests.harness.checks import eventually, expect
 from tests.harness.cluster import DAY_SECONDS, Cluster
+
+if TYPE_CHECKING:
+    from tests.cluster.lifecycle_data import Topics
 
 # Its messages expire after more than one round of the members' samples.
 CANARY, CANARY_RETENTION = "app-canary", "retention.ms=6000"
@@ -26,7 +29,7 @@ def await_state(cluster: Cluster, state: str) -> None:
                                   f"the time of {name} is not {state}: {found}"))
 
 
-def send_canaries(topics: Topics) -> None:
+def send_canaries(topics: "Topics") -> None:
     """One for each partition, so for each data group."""
     producer = topics.kafka.Producer(topics.settings("n1"))
     for partition in range(topics.partitions):
@@ -40,7 +43,7 @@ def canaries(cluster: Cluster) -> int:
     return sum(it["end_offset"] - it["start_offset"] for it in partitions)
 
 
-def set_each_clock_wrong(cluster: Cluster, topics: Topics) -> None:
+def set_each_clock_wrong(cluster: Cluster, topics: "Topics") -> None:
     """Retention must go on by the right time. The caller checks afterwards that no other data has expired."""
     cluster.run("topic", "create", CANARY, f"--partitions={topics.partitions}", f"--config={CANARY_RETENTION}")
     for name in cluster.members:
@@ -54,7 +57,7 @@ def set_each_clock_wrong(cluster: Cluster, topics: Topics) -> None:
             cluster.shift(0, name)
 
 
-def set_all_clocks_wrong(cluster: Cluster, topics: Topics) -> None:
+def set_all_clocks_wrong(cluster: Cluster, topics: "Topics") -> None:
     """Expiry must pause, and resume when the clocks are right again."""
     for shifts, state, cause in (((30,) * 5, "jumped", "ahead"), ((30, 20, 10, -10, -20), "disagreement", "agrees")):
         for name, days in zip(cluster.members, shifts, strict=True):

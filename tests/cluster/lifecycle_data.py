@@ -1,8 +1,10 @@
 """The kinds of data of `test_lifecycle.py`. A feature that stores data or opens a port adds a class to `KINDS`."""
 
 import abc
+import base64
 import contextlib
 import dataclasses
+import hashlib
 import http.client
 import json
 import socket
@@ -15,8 +17,10 @@ from typing import Any
 
 import pytest
 
+from synod import AlreadyCommitted, Client
+from synod import Refused as RefusedCommit
 from tests.compute.tools import postgres_url, psql
-from tests.files.buckets import BY_DEFAULT, BYPASS, Bucket, customer_key, expiry, locked, rule
+from tests.files.buckets import BY_DEFAULT, BYPASS, Bucket, conditional, customer_key, expiry, locked, rule, statement
 from tests.files.disk import INLINE_BYTES_MAX, copies, marks_of_parts
 from tests.hadoop.webhdfs import Status, WebHdfs, expect_exception
 from tests.harness.checks import Failed, eventually, expect
@@ -38,8 +42,10 @@ from tests.harness.s3 import ANY_KEY, KIB, MIB, PART_BYTES_MIN, AccessKey, Conte
 from tests.sagas.api import Coordinator, saga
 from tests.sagas.tools import Service, base_url
 from tests.streams.installs import library
+from tests.swarming.topics import logs_in
 from tests.tables.client import Dynamo, Item, Refused, item
 from tests.tables.shards import by_id, describe, expect_same
+from tests.tables.test_streams import Stream, create, enable, events
 from tests.transactions.topics import await_count
 from tests.zookeeper.installs import kazoo
 
@@ -385,6 +391,109 @@ class Versions(Kind):
             bucket.get_anonymously("own").expect(403, "a private object")
 
 
+class Policies(Kind):
+    """A policy with a variable, and conditions on the prefix, the address and TLS, from cluster version 5 on."""
+
+    name = "homes"
+
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster)
+        self.steps: list[int] = []
+        self.keys: dict[User, AccessKey] = {}
+        self.tls = client_tls(cluster)
+
+    def at(self, node: str, user: User = GUEST) -> Bucket:
+        return Bucket(Gateway(self.cluster.host(node), S3_PORT, self.keys[user], self.tls), self.name)
+
+    def statements(self, step: int) -> list[dict[str, object]]:
+        def deny(key: str, condition: dict[str, object]) -> dict[str, object]:
+            return conditional(statement("Deny", "*", "s3:*", f"{self.name}/{key}"), condition)
+
+        home, here = "${aws:username}/*", {"aws:SourceIp": "127.0.0.0/8"}
+        listing = statement("Allow", GUEST[0], "s3:ListBucket", self.name)
+        return [statement("Allow", GUEST[0], "s3:*Object", f"{self.name}/{home}"),
+                conditional(listing, {"StringLike": {"s3:prefix": home}}),
+                deny("*", {"NotIpAddress": here}), deny("*", {"Bool": {"aws:SecureTransport": "false"}}),
+                deny(f"*/not-from-here-{step}", {"IpAddress": here}),
+                deny("*/not-with-tls", {"Bool": {"aws:SecureTransport": "true"}})]
+
+    def write(self, step: int) -> None:
+        node, version = self.cluster.running()[-1], self.cluster.read("cluster", "status")["version"]
+        if version < 4:
+            return
+        if not self.keys:
+            self.keys = {it: self.cluster.create_key(it[0]) for it in (ROOT_USER, GUEST)}
+            eventually(self.at(node, ROOT_USER).create)
+        if version >= 5:
+            self.at(node, ROOT_USER).try_policy(*self.statements(step)).expect(204, "a policy with conditions")
+            self.at(node).put(f"guest/{step}", b"text")
+            self.steps.append(step)
+
+    def compare(self, node: str) -> None:
+        if self.steps:
+            names = self.at(node).gateway.names(self.name, "guest/")
+            expect(names == sorted(f"guest/{it}" for it in self.steps), f"{node} has the files {names}")
+            expect(self.at(node).get(names[0]) == b"text", f"{node} has other bytes in {names[0]}")
+
+    def check_refusals(self, node: str) -> None:
+        if self.steps:
+            for key in ("app/file", "guest/not-with-tls", f"guest/not-from-here-{self.steps[-1]}"):
+                self.at(node).request("PUT", key).expect(403, f"a put of {key} at {node}", "AccessDenied")
+            self.at(node).request("GET", prefix="app/").expect(403, f"a listing at {node}", "AccessDenied")
+        elif self.keys and self.cluster.read("cluster", "status")["version"] < 5:
+            response = self.at(node, ROOT_USER).try_policy(*self.statements(0))
+            expect(response.status in (400, 501), f"a policy with conditions at {node} before the upgrade: {response}")
+
+
+class Uploads(Kind):
+    """The storage class and the checksums of uploads in parts, from cluster version 4 on. Released nodes keep them."""
+
+    name, storage_class = "archive", "REDUCED_REDUNDANCY"
+
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster)
+        # Of the only part of each object.
+        self.digests: dict[str, bytes] = {}
+        self.key, self.tls = ANY_KEY, client_tls(cluster)
+
+    def at(self, node: str, key: AccessKey | None = None) -> Bucket:
+        return Bucket(Gateway(self.cluster.host(node), S3_PORT, key or self.key, self.tls), self.name)
+
+    def write(self, step: int) -> None:
+        current = [node for node in self.cluster.running() if self.cluster.is_current(node)]
+        if not current or self.cluster.read("cluster", "status")["version"] < 4:
+            return
+        if not self.digests:
+            self.key = self.cluster.create_key(ROOT_USER[0])
+            eventually(self.at(current[-1]).create)
+        bucket, key, body = self.at(current[-1]), f"step-{step}", f"step {step}".encode()
+        settings = {"x-amz-storage-class": self.storage_class, "x-amz-checksum-algorithm": "SHA256"}
+        upload = bucket.request("POST", key, b"", settings, uploads="").expect(200, "an upload").texts("UploadId")[0]
+        digest = hashlib.sha256(body).digest()
+        checksum = base64.b64encode(digest).decode()
+        sent = bucket.request("PUT", key, body, {"x-amz-checksum-sha256": checksum}, uploadId=upload, partNumber="1")
+        etag = sent.expect(200, "a part").headers["etag"]
+        part = f"<PartNumber>1</PartNumber><ETag>{etag}</ETag><ChecksumSHA256>{checksum}</ChecksumSHA256>"
+        completion = f"<CompleteMultipartUpload><Part>{part}</Part></CompleteMultipartUpload>"
+        bucket.request("POST", key, completion.encode(), uploadId=upload).expect(200, "a completion")
+        self.digests[key] = digest
+
+    def compare(self, node: str) -> None:
+        """Reads no content: `Files` follows chunks."""
+        asked = {"x-amz-object-attributes": "StorageClass,Checksum,ObjectParts"}
+        fields = ("StorageClass", "Checksum/ChecksumSHA256", "ObjectParts/Part/ChecksumSHA256")
+        for key, digest in self.digests.items():
+            response = self.at(node).request("GET", key, b"", asked, attributes="").expect(200, f"{key} at {node}")
+            checksums = [base64.b64encode(it).decode() for it in (hashlib.sha256(digest).digest(), digest)]
+            found = [text for field in fields for text in response.texts(field)]
+            is_right = found == [self.storage_class, *checksums]
+            expect(is_right or not self.cluster.is_current(node), f"{key} has the attributes {found} at {node}")
+
+    def check_refusals(self, node: str) -> None:
+        if self.digests:
+            self.at(node, ANY_KEY).request("GET", min(self.digests), attributes="").expect(403, "an unknown key")
+
+
 class Directories(Kind):
     """What WebHDFS adds to files: empty and renamed directories, owners, permissions and times, from version 3 on."""
 
@@ -503,6 +612,43 @@ class Commits(Kind):
                    f"a commit at {node} before the upgrade: {ended.returncode}, {ended.stderr}")
 
 
+class Fingerprints(Kind):
+    """The Python package's runs with ids and fingerprints, from cluster version 4 on. From 5 on, they increment."""
+
+    counter = "commits/runs"
+
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster)
+        self.steps: list[int] = []
+
+    def client(self, node: str) -> Client:
+        return Client(f"{self.cluster.host(node)}:{CLIENT_PORT}", user=APP, tls=client_tls(self.cluster), timeout=60)
+
+    def run(self, node: str, step: int, fingerprint: str, increments: bool = False) -> None:
+        count = str(len(self.steps) + 1)
+        with self.client(node) as client:
+            client.run(lambda txn: txn.increment(self.counter) if increments else txn.put(self.counter, count),
+                       id=f"run-{step}", fingerprint=fingerprint)
+
+    def write(self, step: int) -> None:
+        version = self.cluster.read("cluster", "status")["version"]
+        if version >= 4:
+            self.run(self.cluster.running()[-1], step, f"request {step}", increments=version >= 5)
+            self.steps.append(step)
+
+    def compare(self, node: str) -> None:
+        if self.steps:
+            count = self.cluster.read("get", self.counter, at=node, user=APP)["keys"][0]["value"]
+            expect(count == str(len(self.steps)), f"{node} counts {count} of {len(self.steps)} runs")
+            with pytest.raises(AlreadyCommitted):
+                self.run(node, self.steps[0], f"request {self.steps[0]}")
+
+    def check_refusals(self, node: str) -> None:
+        for step in self.steps:
+            with pytest.raises(RefusedCommit, match="another fingerprint"):
+                self.run(node, step, "another request")
+
+
 class Sagas(Kind):
     """Finished and open transactions, and their tokens, from cluster version 3 on. Each step ends the open ones."""
 
@@ -552,6 +698,7 @@ class Topics(Kind):
     """Messages in every data group, a topic's settings and a consumer group's offsets, from cluster version 3 on."""
 
     topic, group, partitions, retention = "app-events", "app-readers", 5, "123456789"
+    first_version = 3
 
     def __init__(self, cluster: Cluster) -> None:
         super().__init__(cluster)
@@ -590,7 +737,7 @@ class Topics(Kind):
     def write(self, step: int) -> None:
         node = self.cluster.running()[-1]
         if not self.steps:
-            if self.cluster.read("cluster", "status")["version"] < 3:
+            if self.cluster.read("cluster", "status")["version"] < self.first_version:
                 return
             for flag in ("--topic=app-*", "--consumer-group=app-*"):
                 self.cluster.run("role", "grant-permission", "app", "readwrite", flag)
@@ -599,9 +746,12 @@ class Topics(Kind):
             admin.create_topics([new])[self.topic].result(60)
         errors = self.produce(node, step)
         expect(errors == [None] * self.partitions, f"producing at {node} has the errors {errors}")
+        self.commit(node, step)
+        self.steps.append(step)
+
+    def commit(self, node: str, step: int) -> None:
         with self.consumer(node) as consumer:
             consumer.commit(offsets=self.at(len(self.steps)), asynchronous=False)
-        self.steps.append(step)
 
     def compare(self, node: str) -> None:
         if not self.steps:
@@ -630,6 +780,99 @@ class Topics(Kind):
         """As docs/guides/recovery.md says for a topic that has lost partitions."""
         eventually(lambda: self.cluster.run("topic", "delete", self.topic))
         self.steps.clear()
+
+
+class ConsumerProtocol(Topics):
+    """A group of the consumer protocol with its settings and a restarting static member, from cluster version 5 on."""
+
+    topic, group = "app-shared", "app-sharing"
+    first_version = 5
+    instance = "static"
+    # A restored group has no members.
+    has_member = False
+
+    def timing(self, step: int) -> dict[str, str]:
+        """The session outlasts a step."""
+        return {"consumer.session.timeout.ms": "1800000", "consumer.heartbeat.interval.ms": str(100 + step)}
+
+    def commit(self, node: str, step: int) -> None:
+        admin, operation = self.admin.AdminClient(self.settings(node)), self.admin.AlterConfigOpType.SET
+        entries = [self.admin.ConfigEntry(*it, incremental_operation=operation) for it in self.timing(step).items()]
+        resource = self.admin.ConfigResource("group", self.group, incremental_configs=entries)
+        admin.incremental_alter_configs([resource])[resource].result(60)
+        with self.consumer(node, more={"group.protocol": "consumer", "group.instance.id": self.instance}) as consumer:
+            def has_all_partitions() -> None:
+                consumer.poll(0.1)
+                expect(len(consumer.assignment()) == self.partitions, f"the member has {consumer.assignment()}")
+
+            consumer.subscribe([self.topic])
+            eventually(has_all_partitions)
+            self.has_member = True
+            consumer.commit(offsets=self.at(len(self.steps)), asynchronous=False)
+
+    def compare(self, node: str) -> None:
+        super().compare(node)
+        if not self.steps:
+            return
+        admin, resource = self.admin.AdminClient(self.settings(node)), self.admin.ConfigResource("group", self.group)
+        try:
+            settings = admin.describe_configs([resource])[resource].result(60)
+            group = admin.describe_consumer_groups([self.group])[self.group].result(60)
+        except self.kafka.KafkaException as error:
+            raise Failed(f"Kafka's port of {node}: {error}") from error
+        timing = {name: it.value for name, it in settings.items()}
+        expect(timing == self.timing(self.steps[-1]), f"{node} has the group's settings {timing}")
+        members = [(it.group_instance_id, len(it.assignment.topic_partitions)) for it in group.members]
+        wanted = [(self.instance, self.partitions)] if self.has_member else []
+        expect(members == wanted, f"{node} has the group's members {members}")
+        expect(not members or group.type.name == "CONSUMER", f"{node} has a group of the type {group.type}")
+
+
+class Credentials(Kind):
+    """A chosen access key, and a password for SCRAM-SHA-512, from cluster version 5 on. Each step replaces both."""
+
+    # `Users` has added it, perhaps before the upgrade.
+    user = "user-0"
+
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster)
+        self.steps: list[int] = []
+        self.topics, self.tls = Topics(cluster), client_tls(cluster)
+
+    def key(self, step: int) -> AccessKey:
+        return AccessKey(f"chosen-{step}", self.secret(step))
+
+    def secret(self, step: int) -> str:
+        return f"a chosen/secret+{step}"
+
+    def logs_in(self, node: str, step: int) -> bool:
+        settings = self.topics.settings(node, (self.user, self.secret(step)))
+        return logs_in(settings | {"sasl.mechanism": "SCRAM-SHA-512"})
+
+    def status_with(self, node: str, key: AccessKey) -> int:
+        return Gateway(self.cluster.host(node), S3_PORT, key, self.tls).request("GET", "").status
+
+    def write(self, step: int) -> None:
+        if self.cluster.read("cluster", "status")["version"] < 5:
+            return
+        (self.cluster.directory / "chosen").write_text(self.secret(step))
+        self.cluster.run("user", "passwd", self.user, "--new-password-file=chosen")
+        self.cluster.run("user", "key", "create", self.user, f"--id={self.key(step).id}", "--secret-file=chosen")
+        if self.steps:
+            self.cluster.run("user", "key", "delete", self.key(self.steps[-1]).id)
+        self.steps.append(step)
+
+    def compare(self, node: str) -> None:
+        if self.steps:
+            expect(self.status_with(node, self.key(self.steps[-1])) == 200, f"{node} refuses the chosen key")
+            expect(self.logs_in(node, self.steps[-1]), f"{node} refuses a login with SCRAM-SHA-512")
+
+    def check_refusals(self, node: str) -> None:
+        if self.steps:
+            last = self.steps[-1]
+            for key in (self.key(last - 1), AccessKey(self.key(last).id, "guessed")):
+                expect(self.status_with(node, key) == 403, f"{node} does not refuse {key}")
+            expect(not self.logs_in(node, last - 1), f"{node} accepts an earlier password")
 
 
 class CompactedTopic(Topics):
@@ -871,6 +1114,62 @@ class Tables(Kind):
         self.items = by_id(it for it, members in zip(items, holders, strict=True) if survivor in members)
 
 
+class TableStreams(Kind):
+    """A table's stream with its records, from cluster version 5 on. `Tables` has granted the right."""
+
+    table = "app.streamed"
+
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster)
+        # The events of each stream, by its ARN. The last one is enabled.
+        self.streams: dict[str, list[str]] = {}
+        self.keys: dict[User, AccessKey] = {}
+        self.tls = client_tls(cluster)
+
+    def client(self, node: str | None = None, user: User = APP) -> Dynamo:
+        return Dynamo(self.cluster.host(node or self.cluster.running()[-1]), DYNAMODB_PORT, self.keys[user], self.tls)
+
+    def write(self, step: int) -> None:
+        if not self.streams:
+            if self.cluster.read("cluster", "status")["version"] < 5:
+                return
+            self.keys = {it: self.cluster.create_key(it[0]) for it in (APP, GUEST)}
+            self.streams[create(self.client(), self.table).arn] = []
+        client, name = self.client(), f"{step}/zürich"
+        for version in (1, 2):
+            client.put(self.table, item(id=name, version=version))
+        client.call("DeleteItem", TableName=self.table, Key=item(id=name))
+        arn = list(self.streams)[-1]
+        self.streams[arn] += [f"{event} {name}" for event in ("INSERT", "MODIFY", "REMOVE")]
+        eventually(lambda: Stream(client, arn).await_records(len(self.streams[arn])))
+
+    def compare(self, node: str) -> None:
+        for arn, wanted in self.streams.items():
+            found = events(Stream(self.client(node), arn).read())
+            expect(found == wanted, f"{arn} has {found} at {node}, and not {wanted}")
+
+    def check_refusals(self, node: str) -> None:
+        for arn in self.streams:
+            iterator = Stream(self.client(node), arn).iterator()
+            with pytest.raises(Refused, match="AccessDenied"):
+                self.client(node, GUEST).call("GetRecords", ShardIterator=iterator)
+
+    def renew(self) -> None:
+        """As docs/guides/tables.md says for a restored cluster. The stream that has ended keeps its records."""
+        if self.streams:
+            ended = Stream(self.client(), list(self.streams)[-1])
+            eventually(ended.await_end)
+            self.streams[enable(self.client(), self.table).arn] = []
+
+    def delete(self) -> None:
+        """After a recovery that may have lost the table's group, and the partitions of its streams."""
+        eventually(lambda: self.client().call("DeleteTable", TableName=self.table))
+        for topic in self.cluster.read("topic", "list"):
+            if topic["name"].startswith(f"__dynamodb.{self.table}."):
+                self.cluster.run("topic", "delete", topic["name"])
+        self.streams = {}
+
+
 class Monitoring(Kind):
     """The cluster's health, and its records of backups from cluster version 3 on."""
 
@@ -908,6 +1207,6 @@ class Monitoring(Kind):
             self.cluster.is_refused("cluster", view, at=node, user=user)
 
 
-KINDS: tuple[type[Kind], ...] = (Users, Keys, Orders, Billing, Znodes, Members, Files, Versions, Directories,
-                                 Commits, Sagas, Topics, CompactedTopic, Feeds, Tables, Console, Definitions,
-                                 Monitoring)
+KINDS: tuple[type[Kind], ...] = (Users, Keys, Orders, Billing, Znodes, Members, Files, Versions, Policies, Uploads,
+                                 Directories, Commits, Fingerprints, Sagas, Topics, ConsumerProtocol, Credentials,
+                                 CompactedTopic, Feeds, Tables, TableStreams, Console, Definitions, Monitoring)

@@ -18,12 +18,14 @@ from tests.cluster.lifecycle_clocks import set_all_clocks_wrong, set_each_clock_
 from tests.cluster.lifecycle_data import (
     KEY_SECRET_FILE,
     KINDS,
+    ConsumerProtocol,
     Feeds,
     Files,
     Members,
     Monitoring,
     Sagas,
     Tables,
+    TableStreams,
     Topics,
 )
 from tests.harness.cargo import FOURTH_RELEASE, SECOND_RELEASE, release
@@ -60,6 +62,8 @@ class Lifecycle:
         self.topics = next(kind for kind in self.kinds if isinstance(kind, Topics))
         self.feeds = next(kind for kind in self.kinds if isinstance(kind, Feeds))
         self.tables = next(kind for kind in self.kinds if isinstance(kind, Tables))
+        self.consumers = next(kind for kind in self.kinds if isinstance(kind, ConsumerProtocol))
+        self.streams = next(kind for kind in self.kinds if isinstance(kind, TableStreams))
         self.names, self.writes = cluster.members, 0
         self.has_newest_version = first == cluster.synod
         self.began = time.monotonic()
@@ -244,9 +248,11 @@ class Lifecycle:
     def start_restored(self) -> None:
         self.start(self.new, "n1")
         self.monitoring.backups.clear()
+        self.consumers.has_member = False
         eventually(lambda: expect(self.cluster.read("cluster", "clock")["state"] == "restored", "expiry does not wait"))
         self.cluster.run("cluster", "clock", "accept")
         self.feeds.resume()
+        self.streams.renew()
         self.check("all disks are lost, and the backup is restored")
         self.add_members(*self.names[1:])
         self.cluster.run("cluster", "apply")
@@ -276,7 +282,7 @@ class Lifecycle:
         self.start(self.new, survivor)
         eventually(lambda: self.tables.compare(survivor))
         for kind in self.kinds:
-            if isinstance(kind, Topics | Feeds):
+            if isinstance(kind, Topics | Feeds | TableStreams):
                 kind.delete()
         for name in absent:
             self.cluster.run("backup", "restore", "saved", f"--keyspace={name}")
@@ -321,6 +327,7 @@ def test_mixed_with_fourth_release(run: Run) -> None:
         life.check("another node is new, and the first has gone back")
         life.exchange(life.new, "n1", "n3")
         life.raise_version()
+        life.check("it has what the new version has brought", writes=False)
 
 
 @pytest.mark.smoke

@@ -8,7 +8,7 @@ from typing import Any
 
 from tests.checkers.logs import Position, check_once
 from tests.checkers.payloads import value_of
-from tests.harness.checks import expect
+from tests.harness.checks import Failed, expect
 from tests.swarming.clients import Client
 from tests.swarming.libraries import kafka
 
@@ -19,6 +19,21 @@ WAIT_SECONDS = 20
 def producer(client: Client, more: dict[str, Any] | None = None) -> Any:
     settings = {"enable.idempotence": True, "message.timeout.ms": WAIT_SECONDS * 1000, "request.timeout.ms": 4000}
     return kafka().Producer(client.kafka_settings() | settings | (more or {}))
+
+
+def logs_in(settings: dict[str, Any]) -> bool:
+    """Whether a new client is served. librdkafka also takes a connection that ends during the login for a refusal."""
+    errors: list[Any] = []
+    opened = kafka().Producer(settings | {"error_cb": errors.append})
+    # A request outlasts a refusal, so the first ones are short.
+    for seconds in (0.25, 0.5, 1, 2, 4, 8):
+        with contextlib.suppress(kafka().KafkaException):
+            opened.list_topics(timeout=seconds)
+            return True
+        opened.poll(0)
+        if any(error.code() == kafka().KafkaError._AUTHENTICATION for error in errors):
+            return False
+    raise Failed(f"a login gets no response: {errors[-1:]}")
 
 
 @contextlib.contextmanager
@@ -76,7 +91,11 @@ class Topic:
         """Waits for the acknowledgement."""
         reports: list[tuple[Any, Any]] = []
         sender.produce(self.name, value, key, partition, on_delivery=lambda *report: reports.append(report))
-        sender.flush(2 * WAIT_SECONDS)
+        try:
+            sender.flush(2 * WAIT_SECONDS)
+        except SystemError as wrapper:
+            # confluent-kafka calls `on_delivery` while it raises the fatal error of a fenced producer.
+            raise wrapper.__cause__ or wrapper from None
         expect(bool(reports), "a message gets no response")
         error, message = reports[0]
         if error:
