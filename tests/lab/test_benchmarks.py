@@ -20,6 +20,7 @@ COMMANDS = {
     "etcd": "bench/compare-etcd.sh 1 1 DIRECTORY",
     "etcd-values": "bench/compare-etcd.sh 1 1 DIRECTORY etcd-client:64 bench/values/64-kib.toml:16 "
                    "bench/values/1-mib.toml:16 bench/values/inserts.toml:64",
+    "etcd-library": "bench/compare-etcd.sh 1 1 DIRECTORY library etcd-client-leader-puts:1",
     "zookeeper": "env WARM_SECONDS=1 bench/compare-zookeeper.sh 1 1 DIRECTORY puts:1024:11",
     "znodes": "env WARM_SECONDS=1 LOAD_ONCE=1 bench/compare-zookeeper.sh 2 1 DIRECTORY bench/znodes/in-turn.toml:32:11",
     "handovers": "bench/compare-handovers.sh 1 1 DIRECTORY",
@@ -57,7 +58,8 @@ FEWER = {"etcd": "puts:64 reads:1 transactions:1 watched:8", "authentication": "
          "streams": "--systems=synod,synced"}
 # And these variables save time. The script of `etcd-values` runs with all systems as `etcd`.
 QUICK_JVMS = {"JAVA_TOOL_OPTIONS": " ".join(QUICK_JVM_START)}
-QUICKER = {"etcd-values": {"SYSTEMS": "raft"}, "streams": QUICK_JVMS, "mixed": QUICK_JVMS}
+QUICKER = {"etcd-values": {"SYSTEMS": "raft"}, "etcd-library": {"SYSTEMS": "raft bare"}, "streams": QUICK_JVMS,
+           "mixed": QUICK_JVMS}
 WITH_ENGINE = ("queries", "sort", "isolation")
 
 
