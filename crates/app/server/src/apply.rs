@@ -19,10 +19,6 @@ use synod_frontend::Frontend;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
-/// For how long connections of clients wait for the file. If it takes longer, the cluster probably lacks its majority, and an operator
-/// needs the ports to see why.
-pub(crate) const CLIENTS_WAIT_MAX: Duration = Duration::from_secs(30);
-
 /// The pause after the cluster has been unavailable for many attempts, or is too old.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
@@ -64,7 +60,7 @@ impl Applying {
         Self { work: Some(Box::pin(work)), enables_authentication, node }
     }
 
-    /// Completes once clients may be served. See [`CLIENTS_WAIT_MAX`] for `wait_max`.
+    /// Completes once clients may be served. See [`CLIENTS_WAIT_MAX`](crate::plan::CLIENTS_WAIT_MAX) for `wait_max`.
     pub(crate) async fn before_clients(&mut self, wait_max: Duration) -> Result<(), Failed> {
         loop {
             if let Ok(result) = timeout(wait_max, self.finish()).await {

@@ -1,6 +1,5 @@
 //! Checks the flags and fills in defaults, before anything is touched. It reads the keys for tokens, and writes nothing.
 
-use crate::apply::CLIENTS_WAIT_MAX;
 use crate::compute_flags::ComputeFlags;
 use crate::files::FilesFlags;
 use crate::flags::{ClusterState, StartFlags};
@@ -29,6 +28,10 @@ use synod_mvcc::Retention;
 use synod_node::{PlaceSettings, Tuning};
 use synod_pacer::PacerOptions;
 use synod_service::Limits;
+
+/// For how long connections of clients wait for the file of `--apply`. If it takes longer, the cluster probably lacks its majority,
+/// and an operator needs the ports to see why.
+pub(crate) const CLIENTS_WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// The checked settings of a node.
 #[derive(Clone, Debug)]
