@@ -3,6 +3,7 @@
     PROGRAM member BROKERS TOPIC GROUP    a TOPIC that begins with `^` is a pattern
 
 They use the protocol in `KAFKA_GROUP_PROTOCOL`, commit what they have read, and leave at the end of their input.
+Java and librdkafka also take the words `NAME=VALUE` in `KAFKA_SETTINGS`.
 Each line that they print is `KAFKA_MEMBER assigned|revoked|lost|read TOPIC PARTITION KEY`. The file is opened for
 appending, so its lines are in the order in which they were written.
 """
@@ -10,6 +11,7 @@ appending, so its lines are in the order in which they were written.
 import collections
 import contextlib
 import pathlib
+import signal
 import subprocess
 from collections.abc import Callable, Iterator
 
@@ -59,12 +61,13 @@ class Members:
         self.running: dict[str, subprocess.Popen[bytes]] = {}
         self.started = 0
 
-    def start(self, client: str, topic: str, protocol: str = "consumer") -> str:
+    def start(self, client: str, topic: str, protocol: str = "consumer", settings: str = "") -> str:
         """Returns the member's name."""
         self.started += 1
         name = f"{client}-{self.started}"
         command = [*PROGRAMS[client](), "member", self.brokers, topic, self.group]
-        environment = clean_environment(self.directory) | {"KAFKA_MEMBER": name, "KAFKA_GROUP_PROTOCOL": protocol}
+        environment = clean_environment(self.directory) | {
+            "KAFKA_MEMBER": name, "KAFKA_GROUP_PROTOCOL": protocol, "KAFKA_SETTINGS": settings}
         with open(self.file, "ab") as events, open(self.directory / f"{self.group}-{name}.err", "wb") as log:
             self.running[name] = subprocess.Popen(command, env=environment, stdin=subprocess.PIPE, stdout=events,
                                                   stderr=log)
@@ -80,6 +83,14 @@ class Members:
         process.communicate()
         with open(self.file, "a") as events:
             events.write(f"{name} killed - 0 -\n")
+
+    @contextlib.contextmanager
+    def paused(self, name: str) -> Iterator[None]:
+        self.running[name].send_signal(signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            self.running[name].send_signal(signal.SIGCONT)
 
     def until(self, problem: Callable[[Events], str | None]) -> Events:
         """Waits until there is no problem. Two owners of a partition, or the end of a member, are a failure at once."""

@@ -14,6 +14,11 @@ public class Member implements ConsumerRebalanceListener {
     public static void main(String[] words) {
         var settings = new HashMap<String, Object>(Map.of("bootstrap.servers", words[1], "group.id", words[3],
             "group.protocol", System.getenv("KAFKA_GROUP_PROTOCOL"), "auto.offset.reset", "earliest"));
+        for (var word : System.getenv("KAFKA_SETTINGS").split(" ")) {
+            if (!word.isEmpty()) {
+                settings.put(word.split("=")[0], word.split("=")[1]);
+            }
+        }
         var reader = new Thread(() -> Work.INPUT.lines().forEach(line -> {}));
         reader.setDaemon(true);
         reader.start();

@@ -10,6 +10,7 @@
 //! - A response that expels a member is sent only after the log has confirmed the claim, later than the request arrived. With the
 //!   consumer protocol, so is one that names a member's partitions.
 //! - Offsets are written only while the record that permitted them is unchanged: an expelled member cannot commit.
+//! - A member's offset in a deleted topic is not stored for a new topic of the same name.
 //! - With the consumer protocol, the log has at most one holder of each partition. The next one gets it only after the last one
 //!   has reported that it has revoked it, or was removed.
 
@@ -27,6 +28,7 @@ mod offsets;
 mod pattern;
 mod reconcile;
 mod record;
+mod recreation;
 mod restore;
 mod retention;
 mod subscription;

@@ -14,6 +14,7 @@ use synod_consensus::GroupId;
 use synod_kafka_wire::ErrorCode;
 use synod_mvcc::{
     Command, Compare, CompareOperator, CompareTarget, KeyRange, KeyValue, ReadError, Reader,
+    Revision,
 };
 use synod_partitions::{PartitionId, TopicId};
 
@@ -188,6 +189,7 @@ pub struct Topics {
     version: i64,
     by_name: BTreeMap<Arc<str>, Arc<Topic>>,
     by_id: BTreeMap<TopicId, Arc<Topic>>,
+    created_at: BTreeMap<TopicId, Revision>,
 }
 
 impl Topics {
@@ -218,6 +220,7 @@ impl Topics {
         let name = String::from_utf8_lossy(counter.value.get(PREFIX.len()..).unwrap_or_default());
         if let Some(before) = topics.by_name.remove(&*name) {
             topics.by_id.remove(&before.id);
+            topics.created_at.remove(&before.id);
         }
         get(state, counter.value.clone())?.iter().try_for_each(|found| topics.insert(found))?;
         Ok(Some(topics))
@@ -226,6 +229,7 @@ impl Topics {
     fn insert(&mut self, found: &KeyValue) -> Result<(), ReadError> {
         let topic = Arc::new(Topic::decode(found)?);
         self.by_name.insert(topic.name.as_str().into(), Arc::clone(&topic));
+        self.created_at.insert(topic.id, found.create_revision);
         self.by_id.insert(topic.id, topic);
         Ok(())
     }
@@ -246,6 +250,11 @@ impl Topics {
     #[must_use]
     pub fn by_id(&self, id: TopicId) -> Option<&Arc<Topic>> {
         self.by_id.get(&id)
+    }
+
+    /// The revision of the service group that created the topic with this id.
+    pub(crate) fn created_at(&self, id: TopicId) -> Option<Revision> {
+        self.created_at.get(&id).copied()
     }
 
     /// All of them, by name.

@@ -7,7 +7,8 @@ use super::group::{Group, identify};
 use super::keys::{self, Unreadable};
 use super::limits::{MEMBERS_MAX, MEMORY_BYTES_MAX, is_valid_name};
 use super::record::{self, encode_members};
-use super::{Identity, Permit, Record, Request, Response, State, Ticket};
+use super::recreation::Assignments;
+use super::{Identity, Join, Permit, Record, Request, Response, State, Ticket};
 use crate::topics::Topics;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
@@ -56,6 +57,10 @@ struct Active {
     group: Group,
     /// What the log has, as of the last round.
     logged: Option<Record>,
+    /// When the assignments of a classic group were logged. A new coordinator takes the last change of the members for it.
+    assigned_at: Revision,
+    /// The version of the topics that these assignments were last compared with.
+    compared_with: Option<i64>,
     round: Option<Round>,
     /// What waits for the next round.
     held: Vec<(Ticket, Held)>,
@@ -77,7 +82,7 @@ pub struct Coordinator {
     timers: BTreeSet<(u64, String)>,
     memory_bytes: usize,
     effects: Vec<Effect>,
-    /// As of the last request about a group of the consumer protocol.
+    /// As of the last request.
     topics: Topics,
 }
 
@@ -158,7 +163,7 @@ impl Coordinator {
             return Ok(());
         }
         let activated = self.activate(name, state, now_ms);
-        if let Err(error) = activated.and_then(|()| self.update_topics(name, &request, state)) {
+        if let Err(error) = activated.and_then(|()| self.update_topics(state)) {
             let response = Response::Code(ErrorCode::UNKNOWN_SERVER_ERROR);
             self.effects.push(Effect::Respond(ticket, response));
             return Err(error);
@@ -173,6 +178,7 @@ impl Coordinator {
         );
         let (claim, space_bytes) = (self.claim, MEMORY_BYTES_MAX.saturating_sub(self.memory_bytes));
         let active = self.groups.get_mut(name).expect("the group has just been activated");
+        let is_rebalanced = active.rebalance_for_new_topics(&self.topics, now_ms);
         let handled = active.handle(ticket, request, claim, &self.topics, space_bytes, now_ms);
         if let Err(code) = handled {
             active.group.respond(ticket, code);
@@ -181,19 +187,12 @@ impl Coordinator {
         let is_eventful = active.group.header.uses_consumer_protocol()
             && (active.group.is_changed || handled.is_err());
         let is_unscheduled = active.timer_ms.is_none();
-        self.settle(name, !is_frequent || is_eventful || is_unscheduled);
+        self.settle(name, !is_frequent || is_rebalanced || is_eventful || is_unscheduled);
         Ok(())
     }
 
-    fn update_topics(
-        &mut self,
-        name: &str,
-        request: &Request,
-        state: &Reader,
-    ) -> Result<(), Unreadable> {
-        let needs_topics = matches!(request, Request::Consumer(_))
-            || self.active(name).group.header.uses_consumer_protocol();
-        if needs_topics && let Some(topics) = self.topics.changed(state)? {
+    fn update_topics(&mut self, state: &Reader) -> Result<(), Unreadable> {
+        if let Some(topics) = self.topics.changed(state)? {
             self.topics = topics;
         }
         Ok(())
@@ -215,6 +214,10 @@ impl Coordinator {
         }
         let active = self.active(name);
         if let Some(written) = active.round.as_mut().and_then(|round| round.writes.take()) {
+            if !active.logged.as_ref().is_some_and(keeps_assignments) {
+                active.assigned_at = applied.revision;
+                active.compared_with = None;
+            }
             active.logged = written.0.map(|it| Record { revision: applied.revision, ..it });
         }
         self.end_round(name, state, now_ms);
@@ -258,7 +261,10 @@ impl Coordinator {
         if !self.groups.contains_key(name) {
             let logged = record::read(state, name)?;
             let group = logged.as_ref().map(|it| Group::resume(it, now_ms)).unwrap_or_default();
-            self.groups.insert(name.to_owned(), Active { group, logged, ..Active::default() });
+            let members = keys::get(state, keys::members(name))?;
+            let assigned_at = members.map_or(Revision(0), |members| members.mod_revision);
+            let active = Active { group, logged, assigned_at, ..Active::default() };
+            self.groups.insert(name.to_owned(), active);
         }
         Ok(())
     }
@@ -303,6 +309,12 @@ impl Active {
             Request::Consumer(heartbeat) => {
                 self.group.consumer_heartbeat(&heartbeat, topics, space_bytes, now_ms)?
             }
+            Request::Join(join) if self.claims_recreated_topic(&join, topics) => {
+                // Only its removal makes a cooperative member give up partitions before it has been assigned others.
+                let member = Identity { member: join.request.member_id, instance: None };
+                self.group.leave(&[member], now_ms);
+                return Err(ErrorCode::UNKNOWN_MEMBER_ID);
+            }
             Request::Join(join) if has_epochs && self.group.sessions.is_empty() => {
                 self.group.downgrade(now_ms);
                 return self.group.join(ticket, &join, space_bytes, now_ms);
@@ -333,15 +345,17 @@ impl Active {
                     self.held.push((ticket, Held::Request(request)));
                     return Ok(());
                 }
-                let logged = self.logged.as_ref().ok_or(ErrorCode::ILLEGAL_GENERATION)?;
-                may_commit(logged, &from, generation, &partitions)?;
+                let logged = self.assignments(topics).ok_or(ErrorCode::ILLEGAL_GENERATION)?;
+                may_commit(logged.record, &from, generation, &partitions)?;
+                let ignored = logged.recreated_among(&from.member, &partitions);
+                let permit = Permit { claim, header: logged.record.revision, ignored };
                 // It counts as a heartbeat, if the member is still there.
                 _ = self.group.renew(&from, generation, now_ms);
-                Response::Permit(Permit { claim, header: logged.revision })
+                Response::Permit(permit)
             }
             Request::CommitInTransaction { from, generation, partitions } => {
-                let logged = self.logged.as_ref().ok_or(ErrorCode::ILLEGAL_GENERATION)?;
-                match may_commit(logged, &from, generation, &partitions) {
+                let logged = self.assignments(topics).ok_or(ErrorCode::ILLEGAL_GENERATION)?;
+                match may_commit(logged.record, &from, generation, &partitions) {
                     // Producers do not know the other code.
                     Err(ErrorCode::STALE_MEMBER_EPOCH) => {
                         return Err(ErrorCode::ILLEGAL_GENERATION);
@@ -349,7 +363,12 @@ impl Active {
                     Err(ErrorCode::REBALANCE_IN_PROGRESS) => {}
                     checked => checked?,
                 }
-                Response::Permit(Permit { claim, header: logged.revision })
+                // The member may have read messages of the new topic. To commit their results without offsets would repeat them.
+                if !logged.recreated_among(&from.member, &partitions).is_empty() {
+                    return Err(ErrorCode::ILLEGAL_GENERATION);
+                }
+                let header = logged.record.revision;
+                Response::Permit(Permit { claim, header, ignored: BTreeSet::new() })
             }
             Request::Delete => {
                 let code = self.delete().err().unwrap_or(ErrorCode::NONE);
@@ -359,6 +378,30 @@ impl Active {
         };
         self.group.responses.push((ticket, response));
         Ok(())
+    }
+
+    fn assignments<'a>(&'a self, topics: &'a Topics) -> Option<Assignments<'a>> {
+        Some(Assignments { record: self.logged.as_ref()?, revision: self.assigned_at, topics })
+    }
+
+    fn claims_recreated_topic(&self, join: &Join, topics: &Topics) -> bool {
+        self.assignments(topics).is_some_and(|logged| logged.claims_recreated_topic(join))
+    }
+
+    /// Begins a rebalance of a classic group if one of its topics is newer than its assignments. Returns whether it has.
+    fn rebalance_for_new_topics(&mut self, topics: &Topics, now_ms: u64) -> bool {
+        if self.compared_with == Some(topics.version()) {
+            return false;
+        }
+        self.compared_with = Some(topics.version());
+        let header = &self.group.header;
+        let is_needed = header.state == State::Stable
+            && !header.uses_consumer_protocol()
+            && self.assignments(topics).is_some_and(|logged| logged.need_rebalance());
+        if is_needed {
+            self.group.prepare(now_ms);
+        }
+        is_needed
     }
 
     fn delete(&mut self) -> Result<(), ErrorCode> {
@@ -446,6 +489,13 @@ impl Active {
         let compares = vec![keys::written_at(keys::CLAIM, claim)];
         (Written(record), Command::Txn(Txn { compares, success, failure: Vec::new() }))
     }
+}
+
+/// Whether the record that follows this one cannot have new classic assignments.
+fn keeps_assignments(record: &Record) -> bool {
+    let header = &record.header;
+    !header.uses_consumer_protocol()
+        && matches!(header.state, State::Stable | State::PreparingRebalance)
 }
 
 /// Whether a client that receives this code gives up its partitions, or its attempt to get them.

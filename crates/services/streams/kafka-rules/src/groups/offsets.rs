@@ -4,7 +4,7 @@ use super::keys::{self, RECORD_VERSION, Unreadable};
 use super::limits::COMMAND_BYTES_MAX;
 use super::{Header, Record};
 use bytes::Bytes;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use synod_codec::{DecodeError, Writer};
 use synod_mvcc::{
     Command, Compare, CompareOperator, CompareTarget, IntentWrite, KeyRange, KeyValue, Part,
@@ -45,13 +45,16 @@ pub struct Offset {
 pub struct Permit {
     pub(super) claim: Revision,
     pub(super) header: Revision,
+    /// The topics whose offsets are not written, because they stem from a deleted topic of the same name.
+    pub(super) ignored: BTreeSet<TopicId>,
 }
 
 impl Permit {
     /// The commands that write `offsets`; several only if they are very many. Of two for one partition, the later one counts.
     #[must_use]
     pub fn commit(&self, group: &str, offsets: &[Offset]) -> Vec<Command> {
-        commands(&self.compares(group), puts(group, offsets))
+        let kept = offsets.iter().filter(|offset| !self.ignored.contains(&offset.topic));
+        commands(&self.compares(group), puts(group, kept))
     }
 
     pub(crate) fn compares(&self, group: &str) -> [Compare; 2] {
@@ -70,12 +73,10 @@ impl Permit {
 }
 
 /// The operations that write `offsets`, each with its size.
-fn puts(group: &str, offsets: &[Offset]) -> Vec<(usize, TxnOperation)> {
+fn puts<'a>(group: &str, offsets: impl Iterator<Item = &'a Offset>) -> Vec<(usize, TxnOperation)> {
     let prefix = keys::offsets(group);
-    let values: BTreeMap<_, _> = offsets
-        .iter()
-        .map(|it| (key(&prefix, it.topic, it.partition), it.committed.encode()))
-        .collect();
+    let values: BTreeMap<_, _> =
+        offsets.map(|it| (key(&prefix, it.topic, it.partition), it.committed.encode())).collect();
     values
         .into_iter()
         .map(|(key, value)| (key.len() + value.len(), keys::put(key, value)))
@@ -86,7 +87,7 @@ fn puts(group: &str, offsets: &[Offset]) -> Vec<(usize, TxnOperation)> {
 /// has joined meanwhile. Without a record, the last command creates the group.
 #[must_use]
 pub fn set_offsets(group: &str, record: Option<&Record>, offsets: &[Offset]) -> Vec<Command> {
-    let (header, mut operations) = (keys::header(group), puts(group, offsets));
+    let (header, mut operations) = (keys::header(group), puts(group, offsets.iter()));
     if record.is_none() {
         operations.push((header.len(), keys::put(header.clone(), Header::default().encode())));
     }
@@ -180,7 +181,8 @@ pub fn delete_offsets(
         let key = key(&prefix, *topic, *partition);
         (key.len(), keys::delete(KeyRange::single(key)))
     });
-    commands(&Permit { claim, header: record.revision }.compares(group), deletes.collect())
+    let permit = Permit { claim, header: record.revision, ignored: BTreeSet::new() };
+    commands(&permit.compares(group), deletes.collect())
 }
 
 /// Divides operations, each with its size, among commands.

@@ -1,6 +1,7 @@
 //! The coordinator on a key space without replication. The simulator adds faults.
 
 mod consumers;
+mod recreation;
 mod simulation;
 
 use super::*;

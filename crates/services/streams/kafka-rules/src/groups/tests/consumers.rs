@@ -7,7 +7,7 @@ use synod_kafka_wire::consumer_group_heartbeat::{ConsumerGroupHeartbeatRequest, 
 use synod_partitions::PartitionId;
 
 /// The epoch of a response, and the numbers of its partitions if it has an assignment; or the code.
-type Answer = Result<(i32, Option<Vec<i32>>), i16>;
+pub(super) type Answer = Result<(i32, Option<Vec<i32>>), i16>;
 
 /// Creates a topic, or adds partitions. `t` has the id [`TOPIC`].
 pub(super) fn set_partitions(log: &mut KeySpace, name: &str, count: i32) {
@@ -51,14 +51,14 @@ fn of_instance(mut heartbeat: Heartbeat) -> Heartbeat {
 
 impl Host {
     /// `a` has the four partitions of `t` in epoch 1.
-    fn with_consumer() -> Self {
+    pub(super) fn with_consumer() -> Self {
         let mut host = Self::new();
         set_partitions(&mut host.log, "t", 4);
         assert_eq!(host.beat(complete("a", 0, &[])), Ok((1, Some(vec![0, 1, 2, 3]))));
         host
     }
 
-    fn beat(&mut self, heartbeat: Heartbeat) -> Answer {
+    pub(super) fn beat(&mut self, heartbeat: Heartbeat) -> Answer {
         heartbeat.check().map_err(|error| error.code.0)?;
         let ticket = self.send(Request::Consumer(Box::new(heartbeat)));
         let Response::Heartbeat(response) = self.responses[&ticket].clone() else {

@@ -296,8 +296,15 @@ impl World {
         }
     }
 
-    /// A classic rebalance goes on without a static member that does not join, and its leader does not learn what that one has
-    /// got since its last join. The classic protocol allows two owners then, so such a process ends here.
+    /// Ends the processes for which the classic protocol allows a second owner, in Kafka too:
+    ///
+    /// 1. A static member joins without partitions, is assigned partition 5, and stalls.
+    /// 2. The next rebalance times out. It removes only dynamic members, so this one stays, with the metadata of its last join.
+    /// 3. The leader sees no owner of partition 5 in that metadata, and gives it to another member at once.
+    /// 4. The stalled member joins again. `JoinGroup` has no generation, so it is accepted, and the member keeps partition 5
+    ///    until it has received its next assignment.
+    ///
+    /// Refusing that join would not help: both members read the partition from step 3 on.
     fn restart_those_left_behind(&mut self) {
         for place in 0..CLIENTS {
             let Process { client, response, .. } = &self.processes[place];
