@@ -44,7 +44,7 @@ impl Sim {
     fn end_transactions(&mut self, place: StoreIndex, state: &Reader, partition: u32) -> Done {
         let (time_ms, endings) = (self.now_ms(), Ending::next_in(state, group_of(partition))?);
         for id in TransactionalId::open(state)?.iter().filter(|it| it.is_overdue(time_ms)) {
-            id.abort(time_ms)
+            id.time_out(time_ms)
                 .into_iter()
                 .for_each(|abort| self.propose_later(Waiter::Nobody, place, abort));
         }

@@ -164,6 +164,13 @@ impl Sim {
             Step::Done(_) if !is_confirmed => return self.linearize_for(waiter(None), place),
             Step::Done(Ok(holder)) => self.advance(number, holder, claim),
             Step::Done(Err(ErrorCode::NOT_COORDINATOR)) => self.next_step(number, STEP_EVERY),
+            Step::Done(Err(ErrorCode::UNKNOWN_PRODUCER_ID)) => {
+                // Its transaction has timed out. Like a client, it aborts and asks for a new epoch.
+                self.counters.streams.fenced += 1;
+                let abort = Action::End { commits: false, has_offset: false };
+                self.streams.transactional[number].plan = [abort, Action::Init].into();
+                self.next_step(number, STEP_EVERY);
+            }
             Step::Done(Err(_)) => {
                 self.counters.streams.fenced += 1;
                 self.streams.transactional[number].plan = [Action::Init].into();
