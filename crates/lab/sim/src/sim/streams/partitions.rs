@@ -21,6 +21,8 @@ const PRODUCE_EVERY: u64 = 120 * MILLISECOND;
 const MAINTAIN_EVERY: u64 = 400 * MILLISECOND;
 /// How long a producer waits for an offset before it sends its batches again, in microseconds.
 const RESEND_AFTER: u64 = 500 * MILLISECOND;
+/// The same at the end of a run, also after a failure. Quicker retries can keep a group with the smallest windows overloaded for ever.
+const LAST_RESEND_AFTER: u64 = 2_000 * MILLISECOND;
 
 impl Sim {
     fn partition_log(&mut self, group: GroupId) -> &mut PartitionLog {
@@ -86,7 +88,12 @@ impl Sim {
         let leader = self.any_leader(group);
         let batches = if self.clients_active { self.streams.random.between(0, 3) } else { 0 };
         let producer = self.streams.producers.get_mut(&number).expect("it has begun");
-        if producer.leader.is_none() || self.now > producer.progressed.plus(RESEND_AFTER) {
+        let resends = if self.clients_active {
+            producer.leader.is_none() || self.now > producer.progressed.plus(RESEND_AFTER)
+        } else {
+            self.now > producer.progressed.plus(LAST_RESEND_AFTER)
+        };
+        if resends {
             producer.begin_again(leader, self.now);
         } else if producer.has_sent_all() {
             // Its next batches go to a new leader, while earlier ones are still open at the old one.
