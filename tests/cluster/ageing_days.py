@@ -8,7 +8,7 @@ from typing import Any
 
 from tests.backups.stores import back_up, second_synod, status
 from tests.compute.tools import postgres_url, psql
-from tests.files.buckets import ABORT_UPLOADS, BY_DEFAULT, Bucket, expiry, rule
+from tests.files.buckets import ABORT_UPLOADS, BY_DEFAULT, Bucket, conditional, expiry, rule, statement
 from tests.hadoop.webhdfs import WebHdfs
 from tests.harness.checks import eventually, expect
 from tests.harness.cluster import DAY_SECONDS, KAFKA_PORT, ROOT_USER, S3_PORT, WEBHDFS_PORT, ZOOKEEPER_PORT, Cluster
@@ -17,6 +17,7 @@ from tests.sagas.api import Coordinator, saga
 from tests.sagas.tools import Service, base_url
 from tests.streams.installs import library
 from tests.tables.client import definitions, dynamo, index, item
+from tests.tables.test_streams import DISABLED, create, events
 from tests.transactions.topics import await_count
 from tests.zookeeper.installs import kazoo
 
@@ -171,6 +172,21 @@ class Versions(Kind):
         return bucket
 
 
+class Policies(Kind):
+    """A bucket that lasts, whose policy names each day's user. A chosen key is left to go with that user."""
+
+    def live(self, day: Day) -> None:
+        key = AccessKey(f"chosen-{day.name}", f"secret of {day.name}")
+        (self.cluster.directory / "chosen").write_text(key.secret)
+        self.cluster.run("user", "key", "create", day.name, f"--id={key.id}", "--secret-file=chosen", at=day.node)
+        bucket = Bucket(self.cluster.gateway(day.node, key), "homes")
+        if day.number == 1:
+            eventually(bucket.create)
+        denial = statement("Deny", day.name, "s3:PutObject", "homes/${aws:username}/*")
+        bucket.try_policy(conditional(denial, {"IpAddress": {"aws:SourceIp": "127.0.0.0/8"}})).expect(204, "a policy")
+        bucket.request("PUT", f"{day.name}/file").expect(403, "a denied put", "AccessDenied")
+
+
 class Sagas(Kind):
     """A saga that succeeds, and a TCC transaction that its client abandons. Both are left to expire."""
 
@@ -237,6 +253,57 @@ class Topics(Kind):
             consumer.commit(offsets=offsets, asynchronous=False)
         self.cluster.run("topic", "delete", day.name, at=day.node, user=day.user)
         self.consume(2 * day.number)
+
+
+class ConsumerProtocol(Kind):
+    """A group of the consumer protocol that is left to expire, and one that lasts. Clients log in by SCRAM-SHA-512.
+
+    The settings of a group never expire, as in Kafka, so its client deletes them."""
+
+    def __init__(self, cluster: Cluster, stack: contextlib.ExitStack) -> None:
+        super().__init__(cluster, stack)
+        self.kafka, self.admin = library("confluent_kafka"), library("confluent_kafka.admin")
+        cluster.run("topic", "create", "shared", "--partitions=2")
+        self.old = self.member("old-sharing", HOME, ROOT_USER)
+        stack.callback(self.old.close)
+        self.old_id = self.await_partitions(self.old)
+
+    def settings(self, node: str, user: tuple[str, str]) -> dict[str, Any]:
+        return kafka_settings(self.cluster, node, user) | {"sasl.mechanism": "SCRAM-SHA-512"}
+
+    def member(self, group: str, node: str, user: tuple[str, str]) -> Any:
+        settings = {"group.id": group, "group.protocol": "consumer", "fetch.wait.max.ms": 100}
+        consumer = self.kafka.Consumer(self.settings(node, user) | settings)
+        consumer.subscribe(["^shar.*"])
+        return consumer
+
+    def await_partitions(self, consumer: Any) -> str:
+        """Returns the id of the member."""
+        def has_both() -> None:
+            consumer.poll(0.1)
+            expect(len(consumer.assignment()) == 2, f"a member has {consumer.assignment()}")
+
+        eventually(has_both)
+        return str(consumer.memberid())
+
+    def change_heartbeat(self, admin: Any, group: str, operation: str, value: str | None = None) -> None:
+        entry = self.admin.ConfigEntry("consumer.heartbeat.interval.ms", value,
+                                       incremental_operation=self.admin.AlterConfigOpType[operation])
+        resource = self.admin.ConfigResource("group", group, incremental_configs=[entry])
+        admin.incremental_alter_configs([resource])[resource].result(60)
+
+    def live(self, day: Day) -> None:
+        admin, group = self.admin.AdminClient(self.settings(day.node, day.user)), f"{day.name}-sharing"
+        self.change_heartbeat(admin, group, "SET", "100")
+        with contextlib.closing(self.member(group, day.node, day.user)) as consumer:
+            self.await_partitions(consumer)
+            consumer.commit(offsets=[self.kafka.TopicPartition("shared", 0, 0)], asynchronous=False)
+        self.change_heartbeat(admin, group, "DELETE")
+        self.old.poll(0)
+
+    def check_old_clients(self, days: int) -> None:
+        expect(self.await_partitions(self.old) == self.old_id, "the old member was replaced")
+        self.old.commit(offsets=[self.kafka.TopicPartition("shared", 0, 0)], asynchronous=False)
 
 
 class Transactions(Kind):
@@ -341,6 +408,30 @@ class Tables(Kind):
                                   "the table has other items than those without an expiry"))
 
 
+class TableStreams(Kind):
+    """A stream that lasts, whose records are left to expire. Each week, another one ends, and is left to be removed."""
+
+    def __init__(self, cluster: Cluster, stack: contextlib.ExitStack) -> None:
+        super().__init__(cluster, stack)
+        self.old = create(dynamo(cluster, HOME, cluster.create_key(ROOT_USER[0])), "streamed")
+
+    def live(self, day: Day) -> None:
+        client, iterator = dynamo(self.cluster, day.node, day.key), self.old.iterator("LATEST")
+        client.put("streamed", item(id=day.name))
+        client.call("DeleteItem", TableName="streamed", Key=item(id=day.name))
+        wanted = [f"INSERT {day.name}", f"REMOVE {day.name}"]
+        eventually(lambda: expect(events(self.old.read(iterator)) == wanted, f"the stream lacks {wanted}"))
+        if day.number % WEEK == 3:
+            table = f"{day.name}-streamed"
+            create(client, table)
+            client.put(table, item(id=day.name))
+            client.call("UpdateTable", TableName=table, **DISABLED)
+            client.call("DeleteTable", TableName=table)
+
+    def check_old_clients(self, days: int) -> None:
+        expect(self.old.describe()["StreamStatus"] == "ENABLED", "the old stream has ended")
+
+
 class Queries(Kind):
     """A view, and a client of PostgreSQL that leaves its cursor open. Only a binary with the engine has them."""
 
@@ -376,5 +467,5 @@ class Backups(Kind):
 
 
 IDEMPOTENT = {"enable.idempotence": True, "linger.ms": 0}
-KINDS: tuple[type[Kind], ...] = (Keys, KeySpaces, Znodes, Files, Versions, Sagas, Topics, Transactions, Feeds, Tables,
-                                 Queries, Backups)
+KINDS: tuple[type[Kind], ...] = (Keys, KeySpaces, Znodes, Files, Versions, Policies, Sagas, Topics, ConsumerProtocol,
+                                 Transactions, Feeds, Tables, TableStreams, Queries, Backups)

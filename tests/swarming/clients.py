@@ -3,6 +3,7 @@
 import contextlib
 import functools
 import random
+import tempfile
 import threading
 from collections.abc import Iterator
 from typing import Any
@@ -92,6 +93,26 @@ class Client:
 
     def ca_file(self) -> str:
         return str(self.cluster.directory / "ca.pem")
+
+    def run(self, *words: str) -> str:
+        """Runs a command that must succeed at its node."""
+        return self.cluster.run(*words, at=self.node, seconds=2 * REQUEST_SECONDS)
+
+    def run_with_secret(self, *words: str, flag: str, secret: str) -> None:
+        """The flag names a file with the secret."""
+        with tempfile.NamedTemporaryFile("w", dir=self.cluster.directory) as file:
+            file.write(secret)
+            file.flush()
+            self.run(*words, f"{flag}={file.name}")
+
+    def add_user(self, name: str) -> None:
+        """Unless it exists."""
+        if name not in self.run("user", "list").split():
+            self.run_with_secret("user", "add", name, flag="--new-password-file", secret="first password")
+
+    def delete_user(self, name: str) -> None:
+        if name in self.run("user", "list").split():
+            self.run("user", "delete", name)
 
     def etcd(self, port: int = CLIENT_PORT, user: User = None) -> Etcd:
         """Without a user, it is the cluster's."""

@@ -13,14 +13,12 @@ from tests.swarming.libraries import kafka
 from tests.swarming.parts import Session, Steps, Workload
 from tests.swarming.topics import WAIT_SECONDS, Topic
 
-TOPIC = Topic("transactions", 6)
-IDS = ("first", "second", "third")
-ABORT_SHARE = 0.3
 
-
-def fencing_producer(client: Client, transactional_id: str) -> Any:
+def fencing_producer(client: Client, transactional_id: str, timeout_ms: int = 60_000) -> Any:
     """It has ended whatever transaction the id had open."""
-    sender = topics.producer(client, {"transactional.id": transactional_id, "transaction.timeout.ms": 60_000})
+    settings = {"transactional.id": transactional_id, "transaction.timeout.ms": timeout_ms,
+                "message.timeout.ms": min(timeout_ms, WAIT_SECONDS * 1000)}
+    sender = topics.producer(client, settings)
     sender.init_transactions(WAIT_SECONDS)
     return sender
 
@@ -36,14 +34,18 @@ def finish(end: Callable[[int], object]) -> None:
 
 
 class KafkaTransactions(Workload):
+    topic = Topic("transactions", 6)
+    ids: tuple[str, ...] = ("first", "second", "third")
+    abort_share = 0.3
+
     def prepare(self, client: Client) -> None:
-        TOPIC.create(client)
+        self.topic.create(client)
         # The messages whose producer has asked for a commit.
         self.committing: set[str] = set()
 
     def sessions(self) -> list[Session]:
-        self.next_offsets = dict.fromkeys(range(TOPIC.partitions), 0)
-        return [*(self.producer(transactional_id) for transactional_id in IDS), self.consume]
+        self.next_offsets = dict.fromkeys(range(self.topic.partitions), 0)
+        return [*(self.producer(transactional_id) for transactional_id in self.ids), self.consume]
 
     def producer(self, transactional_id: str) -> Session:
         def transact(client: Client) -> Steps:
@@ -60,9 +62,9 @@ class KafkaTransactions(Workload):
         with self.history.writing({value: value for value in values}):
             sender.begin_transaction()
             for value in values:
-                TOPIC.send(sender, client.chance.randrange(TOPIC.partitions), payload(value))
+                self.topic.send(sender, client.chance.randrange(self.topic.partitions), payload(value))
                 self.pause(client)
-            if client.chance.random() < ABORT_SHARE:
+            if client.chance.random() < self.abort_share:
                 finish(sender.abort_transaction)
                 raise NotDone("aborted")
             self.committing.update(values)
@@ -71,7 +73,7 @@ class KafkaTransactions(Workload):
     def consume(self, client: Client) -> Steps:
         """The history has each message as a read, so one that is aborted later shows as lost."""
         with topics.consumer(client, {"isolation.level": "read_committed"}) as reader:
-            reader.assign([kafka().TopicPartition(TOPIC.name, *position) for position in self.next_offsets.items()])
+            reader.assign([kafka().TopicPartition(self.topic.name, *it) for it in self.next_offsets.items()])
             while True:
                 with self.history.reading() as found:
                     for message in topics.next_messages(client, reader):
@@ -82,9 +84,9 @@ class KafkaTransactions(Workload):
                 yield
 
     def state(self, client: Client) -> State:
-        for transactional_id in IDS:
+        for transactional_id in self.ids:
             fencing_producer(client, transactional_id)
-        return {value: value for value in TOPIC.values(client)}
+        return {value: value for value in self.topic.values(client)}
 
     def delete(self, client: Client) -> None:
-        TOPIC.delete(client)
+        self.topic.delete(client)
