@@ -175,6 +175,10 @@ impl<O> Default for Hub<O> {
 impl<O: Outlet> Hub<O> {
     /// Adds a connection.
     pub fn connect(&mut self, outlet: O, peer: SocketAddr) -> ConnectionId {
+        if self.connections.is_empty() {
+            // The host need not advance a hub without connections, and the changes since then concern nobody.
+            self.position = Revision(0);
+        }
         self.last_id += 1;
         let id = ConnectionId(self.last_id);
         let (identities, session, held) = (Vec::new(), None, None);
@@ -189,6 +193,18 @@ impl<O: Outlet> Hub<O> {
         };
         self.connections.insert(id, connection);
         id
+    }
+
+    /// Whether there is a connection. Without one, the host need not call [`Hub::advance`].
+    #[must_use]
+    pub fn has_connections(&self) -> bool {
+        !self.connections.is_empty()
+    }
+
+    /// Whether there has been a connection since the start.
+    #[must_use]
+    pub fn has_had_connections(&self) -> bool {
+        self.last_id > 0
     }
 
     /// Removes a connection with its watches. Its session goes on, for a while.

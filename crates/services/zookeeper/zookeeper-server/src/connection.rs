@@ -74,6 +74,7 @@ pub(crate) async fn serve(
     let (line, outgoing) = Line::new(access, &peer, bytes_max, meter);
     let peer = peer.address;
     let id = node.hub().connect(line.clone(), peer);
+    node.connected.notify_one();
     let conversation = Conversation::new(id, Arc::clone(&node.options), identities, drawn);
 
     let (sender, frames) = mpsc::unbounded_channel();

@@ -13,6 +13,8 @@ pub(crate) const ADVICE: &str = "ZooKeeper's clients never compact it: start eve
 
 /// How often a node without a tree looks for one: the warning follows the first client closely.
 const TREE_LOOK_INTERVAL: Duration = Duration::from_secs(1);
+/// A node that has had no client skips so many of those looks: a group that is read defers no work.
+const SKIPPED_LOOKS_MAX: u32 = 60;
 /// How often the size of the data is looked at. It grows by a few gigabytes in this time at most.
 const LOOK_INTERVAL: Duration = Duration::from_secs(10);
 /// The size of the data at the first warning after the start: far from filling any disk.
@@ -30,7 +32,12 @@ pub(crate) async fn warn_of_history(node: Arc<Node>) -> Result<(), Failure> {
         info!("history is kept forever. {ADVICE}");
     }
     while !has_tree() {
-        tokio::time::sleep(TREE_LOOK_INTERVAL).await;
+        for _ in 0..SKIPPED_LOOKS_MAX {
+            tokio::time::sleep(TREE_LOOK_INTERVAL).await;
+            if node.hub().has_had_connections() {
+                break;
+            }
+        }
     }
     warn!("every write adds to the history, which will fill the disk. {ADVICE}");
     let mut growth = Growth::default();

@@ -27,6 +27,8 @@ pub(crate) struct Node {
     pub(crate) waiting_pings: Notify,
     /// Tells that a session should be renewed at once.
     pub(crate) waiting_requests: Notify,
+    /// Tells that the hub has a new connection.
+    pub(crate) connected: Notify,
     pub(crate) hub: Mutex<Hub<Line>>,
     pub(crate) counters: std::sync::Arc<Counters>,
     started: tokio::time::Instant,
@@ -49,6 +51,7 @@ impl Node {
             options: options.into(),
             waiting_pings: Notify::new(),
             waiting_requests: Notify::new(),
+            connected: Notify::new(),
             term: Mutex::default(),
             hub: Mutex::default(),
             counters: Counters::new(metrics, started.into_std()),

@@ -166,10 +166,13 @@ async fn dispatch(shared: Arc<Shared>, Accepted { stream, .. }: Accepted) -> io:
     }
 }
 
-/// Sends events while no client asks for anything.
+/// Sends events while no client asks for anything. Sleeps without connections, so that writes do not wake it.
 async fn send_events(node: Arc<Node>) -> Result<(), Failure> {
     let mut changed = node.access.revision_changed()?;
     while changed.changed().await.is_ok() {
+        while !node.hub().has_connections() {
+            node.connected.notified().await;
+        }
         while let Err(failure) = node.with_hub(|hub, reader| hub.advance(reader)).await {
             go_on_after(failure).await?;
         }
