@@ -9,6 +9,7 @@ import asyncio
 import collections
 import concurrent.futures
 import contextlib
+import dataclasses
 import http.client
 import itertools
 import json
@@ -25,7 +26,7 @@ from typing import Any
 sys.path[0] = str(pathlib.Path(__file__).resolve().parents[1])
 from bench.key_spaces import quota
 from tests.harness.checks import expect, in_parallel, wait_for
-from tests.harness.cluster import DYNAMODB_PORT, Cluster
+from tests.harness.cluster import DYNAMODB_PORT, ROOT_USER, Cluster
 from tests.harness.installs import npm_program
 from tests.harness.paths import TARGET
 from tests.harness.processes import started
@@ -107,6 +108,31 @@ def throughput(run: Run, options: argparse.Namespace) -> Figures:
         for name, kind, ours in (("PutItem", "update", put), ("GetItem", "read", get)):
             theirs = load(run, ["127.0.0.1:23700"], kind, seconds, closed, "--protocol=dynamodb", keys=KEYS // 5)
             yield f"{name}, to dynalite's", ours / theirs["per_second"]
+
+
+def cpu_micros(run: Run, cluster: Cluster, protocol: str, seconds: int) -> dict[str, float]:
+    """The CPU time of all nodes for one write and for one read."""
+    pids = ",".join(str(process.pid) for process in cluster.processes.values())
+    flags = [f"--clients={CLIENTS}", f"--pids={pids}"]
+    micros = {}
+    for kind, more in (("update", []), ("read", ["--reuse-keys"])):
+        if protocol == "dynamodb":
+            result = on_table(run, cluster, kind, seconds, *flags, *more)
+        else:
+            result = load(run, cluster.addresses(), kind, seconds, f"--user={':'.join(ROOT_USER)}", *flags, *more)
+        micros[kind] = result["cpu_micros_per_operation"]
+    return micros
+
+
+def cpu(run: Run, options: argparse.Namespace) -> Figures:
+    with running(run) as cluster:
+        items = cpu_micros(run, cluster, "dynamodb", options.seconds)
+    with running(dataclasses.replace(run, synod=options.synod_for_keys or run.synod)) as cluster:
+        keys = cpu_micros(run, cluster, "etcd", options.seconds)
+    for kind, of_item, of_key in (("update", "PutItem", "put"), ("read", "GetItem", "get")):
+        yield f"CPU time of a {of_item}, µs", items[kind]
+        yield f"CPU time of a key's {of_key}, µs", keys[kind]
+        yield f"CPU time of a {of_item}, to a key's {of_key}", items[kind] / keys[kind]
 
 
 def timed(client: Dynamo, operation: str, request: Callable[[int], Any], goes_on: Callable[[int], bool]) -> list[float]:
@@ -243,13 +269,15 @@ def scale(run: Run, options: argparse.Namespace) -> Figures:
 
 
 def main() -> None:
-    parts = {it.__name__: it for it in (throughput, latency, hot, newest, scale)}
+    parts = {it.__name__: it for it in (throughput, cpu, latency, hot, newest, scale)}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.ArgumentDefaultsHelpFormatter)
     parser.add_argument("--parts", nargs="+", choices=parts, default=list(parts))
     parser.add_argument("--rounds", type=int, default=3, help="each on new clusters")
     parser.add_argument("--seconds", type=int, default=3, help="of each load")
     parser.add_argument("--directory", default=TARGET, help="for the nodes' data, on a real disk")
     parser.add_argument("--synod", default=TARGET / "release" / "synod", help="the binary")
+    parser.add_argument("--synod-for-keys", type=os.path.abspath, metavar="PROGRAM",
+                        help="for the part `cpu`: another binary, whose keys are compared with the items of --synod")
     parser.add_argument("--etcd", default="etcd", help="its binary, as from bench/fetch-etcd.sh")
     options, figures = parser.parse_args(), collections.defaultdict(list)
     for part in options.parts * options.rounds:

@@ -1,12 +1,13 @@
 //! The catalog: the service group, which has the tables by name.
 
-use crate::draft::{stored, unchanged};
+use crate::draft::{Stored, stored, unchanged};
 use crate::layout::{self, BACKFILL, OWNERSHIP, PROGRESS};
 use crate::limits::{TABLES_MAX, TABLES_TOGETHER_MAX};
 use crate::table::Ownership;
 use crate::{Error, Hashes, Result, Session, Shard, Survey, Table};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 use synod_catalog::{Creation, DataGroups, GroupNames, Loss, Pinning, Reserve, Service, Storage};
 use synod_consensus::GroupId;
@@ -80,6 +81,14 @@ fn key(name: &str) -> Bytes {
     [PREFIX, name].concat().into()
 }
 
+/// The record of the table with a name.
+fn find(catalog: Option<&Reader>, name: &str) -> Result<Stored> {
+    let found = catalog.map(|it| stored(it, &key(name))).transpose()?.flatten();
+    found.ok_or_else(|| {
+        Error::NotFound(format!("Requested resource not found: Table: {name:.255} not found"))
+    })
+}
+
 impl Entry {
     fn stored_at(value: Bytes, revision: Revision) -> Result<Self> {
         Ok(Self { revision, ..Self::decode(value)? })
@@ -87,10 +96,7 @@ impl Entry {
 
     /// The table with a name in a state of the catalog, if the cluster has one.
     pub fn read(catalog: Option<&Reader>, name: &str) -> Result<Self> {
-        let found = catalog.map(|it| stored(it, &key(name))).transpose()?.flatten();
-        let found = found.ok_or_else(|| {
-            Error::NotFound(format!("Requested resource not found: Table: {name:.255} not found"))
-        })?;
+        let found = find(catalog, name)?;
         Self::stored_at(found.value, found.revision)
     }
 }
@@ -114,6 +120,15 @@ impl Session<'_> {
     /// A table, as this node knows it.
     pub fn entry(self, name: &str) -> Result<Entry> {
         Entry::read(self.catalog()?.as_ref(), name)
+    }
+
+    /// Like [`Session::entry`], but without the revision, which only a change of the table needs.
+    pub(crate) fn shared_entry(self, name: &str) -> Result<Arc<Entry>> {
+        let found = find(self.catalog()?.as_ref(), name)?;
+        match self.cluster.record_cache() {
+            Some(cache) => cache.entries.decode(&found.value),
+            None => Ok(Arc::new(Entry::decode(found.value)?)),
+        }
     }
 
     /// All tables by name, as this node knows them.

@@ -1,7 +1,7 @@
 //! What the procedures need from their node, and the retries that hold a request through elections and moves.
 
 use crate::limits::{BACKOFF_MAX, BACKOFF_MIN, REQUEST_TIMEOUT};
-use crate::{Error, Request, Result, Routed, Table, Written};
+use crate::{Error, RecordCache, Request, Result, Routed, Table, Written};
 use bytes::Bytes;
 use futures::channel::oneshot;
 use futures::future::{BoxFuture, try_join_all};
@@ -76,6 +76,11 @@ pub trait Cluster: Send + Sync {
     /// The size of a table with a quota, as it was a moment ago. The simulator sets no quotas.
     fn recent_bytes<'a>(&'a self, _table: &'a Table) -> BoxFuture<'a, u64> {
         Box::pin(async { 0 })
+    }
+
+    /// Optional: saves a request from decoding the records of its tables.
+    fn record_cache(&self) -> Option<&RecordCache> {
+        None
     }
 
     /// Only the simulator has one.

@@ -3,7 +3,7 @@
 use crate::layout::{self, ITEM, OWNERSHIP, TOKEN};
 use crate::limits::{ENTRY_BYTES_MAX, STEP_BYTES_MAX, STEP_KEYS_MAX};
 use crate::table::Ownership;
-use crate::{Cluster, Error, Index, Result, Session, Table, TableFault};
+use crate::{Cluster, Error, Index, RecordCache, Result, Session, Table, TableFault};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -203,6 +203,19 @@ impl Draft {
             self.ownerships.insert(table, Arc::new(found));
         }
         Ok(Arc::clone(&self.ownerships[&table]))
+    }
+
+    /// Decodes the ownership records among its reads, unless the cache has them.
+    pub(crate) fn decode_ownerships(&mut self, cache: &RecordCache) -> Result<()> {
+        for (key, found) in &self.reads {
+            if key[0] == OWNERSHIP
+                && let Some(record) = found
+            {
+                let ownership = cache.ownerships.decode(&record.value)?;
+                self.ownerships.insert(layout::table_of(key), ownership);
+            }
+        }
+        Ok(())
     }
 
     /// The record of an item's table, if this group owns the item.

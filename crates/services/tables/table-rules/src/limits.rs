@@ -5,6 +5,9 @@ use std::time::Duration;
 /// DynamoDB's default quota. The catalog's leader measures all tables in one request to each group.
 pub const TABLES_MAX: u64 = 2500;
 
+/// The stored size of the records of one kind that a node keeps decoded: those of a thousand tables with a few indexes.
+pub const CACHED_RECORD_BYTES_MAX: usize = 256 << 10;
+
 /// The values of a partition key and of a sort key, as in DynamoDB.
 pub const KEY_BYTES_MAX: [usize; 2] = [2048, 1024];
 

@@ -4,10 +4,11 @@ use crate::draft::{Draft, Stored};
 use crate::host::Values;
 use crate::layout::{self, OWNERSHIP};
 use crate::table::Ownership;
-use crate::{Error, ItemWrite, Request, Result, Session, Table};
+use crate::{Entry, Error, ItemWrite, Request, Result, Session, Table};
 use bytes::Bytes;
 use futures::future::try_join_all;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use synod_consensus::GroupId;
 use synod_items::codec::Field;
 use synod_items::ensure;
@@ -17,9 +18,7 @@ use synod_transaction::{Snapshot, Wanted};
 /// Where some items are, by this node's catalog. That may be out of date: the ownership records in the groups decide.
 #[derive(Debug, Default)]
 pub struct Located {
-    tables: Vec<Table>,
-    /// For each table with a quota, its position in `tables`, and the quota in bytes.
-    quotas: Vec<(usize, u64)>,
+    entries: Vec<Arc<Entry>>,
     /// The group and the stored key of each item, in the order of the request. A token comes last.
     pub(crate) keys: Vec<(GroupId, Bytes)>,
 }
@@ -27,15 +26,15 @@ pub struct Located {
 impl Located {
     /// A table of the request. The catalog is read once for each, so all its items are routed by the same version.
     pub(crate) fn table(&mut self, session: Session<'_>, name: &str) -> Result<&Table> {
-        if let Some(position) = self.tables.iter().position(|table| table.name == name) {
-            return Ok(&self.tables[position]);
+        if let Some(position) = self.entries.iter().position(|entry| entry.table.name == name) {
+            return Ok(&self.entries[position].table);
         }
-        let entry = session.entry(name)?;
-        if let Some(quota_bytes) = entry.quota_bytes {
-            self.quotas.push((self.tables.len(), quota_bytes));
-        }
-        self.tables.push(entry.table);
-        Ok(self.tables.last().expect("a table was just added"))
+        self.entries.push(session.shared_entry(name)?);
+        Ok(&self.entries.last().expect("an entry was just added").table)
+    }
+
+    fn tables(&self) -> impl Iterator<Item = &Table> {
+        self.entries.iter().map(|entry| &entry.table)
     }
 
     /// Refuses writes if one of them may add data to a table that has reached its quota.
@@ -44,8 +43,9 @@ impl Located {
         session: Session<'_>,
         writes: &[ItemWrite],
     ) -> Result<()> {
-        for &(position, quota_bytes) in &self.quotas {
-            let table = &self.tables[position];
+        for entry in &self.entries {
+            let Some(quota_bytes) = entry.quota_bytes else { continue };
+            let table = &entry.table;
             let may_grow = writes
                 .iter()
                 .any(|write| write.table == table.name && write.change.action.may_add_data());
@@ -102,7 +102,11 @@ impl Located {
             keys.extend(item_keys);
             let (revision, values): Values = session.ask(group, request(keys.clone())).await?;
             let reads = keys.into_iter().zip(values).collect();
-            Ok(Draft::of_values(group, Revision(revision), reads))
+            let mut draft = Draft::of_values(group, Revision(revision), reads);
+            if let Some(cache) = session.cluster.record_cache() {
+                draft.decode_ownerships(cache)?;
+            }
+            Ok(draft)
         };
         try_join_all(self.by_group().into_iter().map(fetch_group)).await
     }
@@ -111,7 +115,7 @@ impl Located {
     fn ownership_keys(&self, item_keys: &[Bytes]) -> Vec<Bytes> {
         let has_item =
             |table: &&Table| item_keys.iter().any(|key| layout::table_of(key) == table.id);
-        self.tables.iter().filter(has_item).map(|table| layout::key(OWNERSHIP, table.id)).collect()
+        self.tables().filter(has_item).map(|table| layout::key(OWNERSHIP, table.id)).collect()
     }
 
     /// Reads the keys of all groups as of one moment, into one draft for each group. These drafts must not be committed.
@@ -150,7 +154,7 @@ impl Located {
     ) -> Result<BTreeMap<Bytes, Option<Stored>>> {
         session.refresh().await?;
         let mut records = BTreeMap::new();
-        for table in &self.tables {
+        for table in self.tables() {
             if session.entry(&table.name)?.table != *table {
                 return Err(Error::Misrouted);
             }

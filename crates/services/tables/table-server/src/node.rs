@@ -21,7 +21,7 @@ use synod_mvcc::{Commit, Part, Reader, RightsCheck, TransactionCommand, Transact
 use synod_service::Leader;
 use synod_service::quota::{Measured, RecentSizes};
 use synod_table_rules::{
-    Cluster, Error, Request, Result, Routed, Session, Survey, TABLES, Table, Written,
+    Cluster, Error, RecordCache, Request, Result, Routed, Session, Survey, TABLES, Table, Written,
 };
 use synod_transaction::{Snapshot, Spec, Wanted};
 use tokio::sync::Semaphore;
@@ -51,6 +51,7 @@ pub(crate) struct Shared {
     pub(crate) calls: Calls,
     /// Those of the tables with a quota that this node has lately written to, by id.
     sizes: RecentSizes<u64>,
+    records: RecordCache,
     /// One permit for each thread that reads ranges.
     readers: Semaphore,
     started: Instant,
@@ -99,6 +100,7 @@ impl Node {
             peers,
             calls: Calls::default(),
             sizes: RecentSizes::default(),
+            records: RecordCache::default(),
             readers: Semaphore::new(READERS_MAX),
             started: Instant::now(),
             has_version_5: AtomicBool::new(false),
@@ -158,6 +160,10 @@ impl Cluster for Node {
 
     fn recent_bytes<'a>(&'a self, table: &'a Table) -> BoxFuture<'a, u64> {
         Box::pin(self.shared.sizes.bytes(table.id, || self.clone().measure(table.clone())))
+    }
+
+    fn record_cache(&self) -> Option<&RecordCache> {
+        Some(&self.shared.records)
     }
 
     fn has_version_5(&self) -> bool {
