@@ -9,6 +9,9 @@ use std::collections::BTreeSet;
 
 const TIME_FORMAT: &str = "%Y%m%dT%H%M%SZ";
 
+/// The signed headers of most requests fit into so many bytes.
+const USUAL_HEADERS_BYTES: usize = 512;
+
 /// How far the time of a signature may be from that of the cluster, in seconds. As in AWS: it bounds replays.
 pub const CLOCK_SKEW_SECONDS_MAX: i64 = 15 * 60;
 
@@ -87,37 +90,50 @@ impl Claim {
 
     /// The lines of the canonical request for these headers.
     pub fn canonical_headers(&self, headers: &HeaderMap) -> Result<Vec<u8>, HeaderFault> {
+        let listed = self.signed_headers.to_ascii_lowercase();
         // As a set, so that a name that is listed many times costs its value once.
-        let signed: BTreeSet<String> =
-            self.signed_headers.split(';').map(str::to_ascii_lowercase).collect();
+        let signed: BTreeSet<&str> = listed.split(';').collect();
         let names = headers.keys().map(|name| name.as_str());
         let mut required = names
             .filter(|name| name.starts_with("x-amz-") && *name != CONTENT_SHA256)
             .chain(["host"]);
-        if let Some(name) = required.find(|name| !signed.contains(*name)) {
+        if let Some(name) = required.find(|name| !signed.contains(name)) {
             return Err(HeaderFault::Unsigned(format!(
                 "The header {} is not signed. Sign it, or do not send it.",
                 quoted(name)
             )));
         }
-        let mut lines = Vec::new();
-        for name in &signed {
-            let values: Vec<_> = headers.get_all(name).iter().map(collapse_spaces).collect();
-            if values.is_empty() {
+        let mut lines = Vec::with_capacity(USUAL_HEADERS_BYTES);
+        for name in signed {
+            let mut values = headers.get_all(name).iter();
+            let Some(first) = values.next() else {
                 return Err(HeaderFault::Missing(format!(
                     "The signed header {} is missing. Send it, and check that no proxy removes it.",
                     quoted(name)
                 )));
+            };
+            lines.extend_from_slice(name.as_bytes());
+            lines.push(b':');
+            append_words(&mut lines, first);
+            for value in values {
+                lines.push(b',');
+                append_words(&mut lines, value);
             }
-            lines.extend([name.as_bytes(), b":", &values.join(&b','), b"\n"].concat());
+            lines.push(b'\n');
         }
         Ok(lines)
     }
 }
 
-fn collapse_spaces(value: &HeaderValue) -> Vec<u8> {
+/// Appends the words of a value, with one space between them.
+fn append_words(out: &mut Vec<u8>, value: &HeaderValue) {
     let words = value.as_bytes().split(u8::is_ascii_whitespace).filter(|word| !word.is_empty());
-    words.collect::<Vec<_>>().join(&b' ')
+    for (position, word) in words.enumerate() {
+        if position > 0 {
+            out.push(b' ');
+        }
+        out.extend_from_slice(word);
+    }
 }
 
 fn quoted(text: &str) -> String {
