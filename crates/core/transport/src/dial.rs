@@ -6,12 +6,11 @@ use crate::limits::{
     CONNECT_TIMEOUT, FRAME_BODY_BYTES_MAX, HANDSHAKE_TIMEOUT, HELLO_BODY_BYTES_MAX,
     OBSERVED_PING_INTERVAL, PING_INTERVAL, REFUSED_DELAY, WRITE_BYTES_TARGET,
 };
-use crate::links::{Link, Links, Pings};
+use crate::links::{Links, Pings};
 use crate::secure;
-use crate::stream::{
-    Disconnect, FrameReceiver, read_hello, send_refusal, write_frame, write_with_timeout,
-};
+use crate::stream::{Disconnect, FrameReceiver, read_hello, send_refusal, write_frame};
 use crate::transport::{Peer, Shared};
+use crate::writer::{FrameWriter, SharedWriter};
 use crate::{Frame, FrameKind, Hello, LocalPeer, PROTOCOL_VERSION, Refusal, RefusalCode};
 use bytes::Bytes;
 use std::io;
@@ -75,16 +74,17 @@ async fn run<L: LocalPeer>(
         peer = %peer.name, store = %hello.store, address = %peer.address(),
         "established TCP streaming connection with remote peer"
     );
-    peer.outbox.open();
-    shared.add_route(hello.store, &peer.outbox);
     let (link, pings) = (shared.links.to(hello.store), Pings::default());
+    let writer = FrameWriter::shared(write_half, Arc::clone(&link));
+    peer.outbox.open(Arc::clone(&writer));
+    shared.add_route(hello.store, &peer.outbox);
     shared.clones().connected(&peer.name, &hello);
     let on_pong = || {
         pings.answered(&link);
         shared.clones().pong(&peer.name);
     };
     let ended = tokio::select! {
-        ended = write_frames(peer, write_half, &shared.links, &link, &pings) => ended,
+        ended = write_frames(peer, &writer, &shared.links, &pings) => ended,
         ended = read_pongs(shared, incoming, hello.version, on_pong) => ended,
         _ = hello_changes.changed() => Disconnect::HelloChanged,
     };
@@ -199,33 +199,35 @@ fn check_hello<L: LocalPeer>(
 /// Writes queued frames in batches, and pings the peer every [`PING_INTERVAL`], or more often while the links are observed.
 async fn write_frames(
     peer: &Peer,
-    mut socket: WriteHalf,
+    writer: &SharedWriter,
     links: &Links,
-    link: &Link,
     pings: &Pings,
 ) -> Disconnect {
-    let mut raw = Vec::with_capacity(WRITE_BYTES_TARGET);
     let mut ping = interval(PING_INTERVAL);
     ping.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
-        tokio::select! {
-            () = peer.outbox.ready() => {}
-            _ = ping.tick() => {
-                Frame::without_group(FrameKind::Ping, Bytes::new()).encode_into(&mut raw);
-                pings.sent();
-                if links.are_observed() {
-                    ping.reset_after(OBSERVED_PING_INTERVAL);
-                }
+        let is_ping_due = tokio::select! {
+            () = peer.outbox.ready() => false,
+            _ = ping.tick() => true,
+        };
+        let mut writer = writer.lock().await;
+        if is_ping_due {
+            Frame::without_group(FrameKind::Ping, Bytes::new()).encode_into(&mut writer.unwritten);
+            pings.sent();
+            if links.are_observed() {
+                ping.reset_after(OBSERVED_PING_INTERVAL);
             }
         }
-        while peer.outbox.drain_into(&mut raw) || !raw.is_empty() {
-            if let Err(ended) = write_with_timeout(&mut socket, &raw).await {
+        peer.outbox.drain_into(&mut writer.unwritten);
+        loop {
+            if let Err(ended) = writer.write().await {
                 return ended;
             }
-            link.sent_bytes.add(raw.len());
-            raw.clear();
+            if !peer.outbox.drain_into(&mut writer.unwritten) {
+                break;
+            }
         }
-        raw.shrink_to(WRITE_BYTES_TARGET);
+        writer.unwritten.shrink_to(WRITE_BYTES_TARGET);
     }
 }
 

@@ -45,6 +45,7 @@ mod secure;
 mod service;
 mod stream;
 mod transport;
+mod writer;
 
 pub use frame::{FRAME_HEADER_BYTES, FRAME_MAGIC, Frame, FrameError, FrameKind, FrameReader};
 pub use hello::{ClusterId, Hello, HelloRead, PROTOCOL_VERSION, PROTOCOL_VERSION_MIN, token_hash};

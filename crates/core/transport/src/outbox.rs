@@ -8,6 +8,7 @@ use crate::limits::{
     OUTBOX_BYTES_MAX, OUTBOX_FRAMES_MAX, OUTBOX_KEPT_FRAMES_MAX, OUTBOX_KEPT_GROUPS_MAX,
     OUTBOX_SHARE_BYTES, OUTBOX_TURN_BYTES, WRITE_BYTES_TARGET,
 };
+use crate::writer::SharedWriter;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use synod_consensus::GroupId;
@@ -34,7 +35,8 @@ pub(crate) struct Outbox {
 
 #[derive(Debug, Default)]
 struct Waiting {
-    open: bool,
+    /// `None` without a connection.
+    writer: Option<SharedWriter>,
     /// The frames of each group. An empty queue may stay, so that the next heartbeat allocates nothing.
     groups: BTreeMap<GroupId, GroupFrames>,
     /// The groups that have frames, in the order of their turns.
@@ -56,8 +58,8 @@ impl Outbox {
     }
 
     /// Clears the queue and starts to accept frames.
-    pub(crate) fn open(&self) {
-        *self.lock() = Waiting { open: true, ..Waiting::default() };
+    pub(crate) fn open(&self, writer: SharedWriter) {
+        *self.lock() = Waiting { writer: Some(writer), ..Waiting::default() };
     }
 
     /// Clears the queue and rejects further frames.
@@ -65,19 +67,34 @@ impl Outbox {
         *self.lock() = Waiting::default();
     }
 
-    /// Queues a frame if there is room.
+    /// Queues a frame if there is room. It leaves after [`Outbox::wake_writer`] or [`Outbox::write_now`].
     pub(crate) fn push(&self, frame: Frame) -> PushResult {
         let mut waiting = self.lock();
-        if !waiting.open {
+        if waiting.writer.is_none() {
             return PushResult::Closed;
         }
         if !waiting.has_space(&frame) {
             return PushResult::Full;
         }
         waiting.add(frame);
-        drop(waiting);
-        self.ready.notify_one();
         PushResult::Queued
+    }
+
+    /// Has the connection's task write the queued frames.
+    pub(crate) fn wake_writer(&self) {
+        self.ready.notify_one();
+    }
+
+    /// Writes queued frames on this thread, without waiting. The connection's task gets what is left.
+    pub(crate) fn write_now(&self) {
+        let Some(writer) = self.lock().writer.clone() else { return };
+        let is_written = writer.try_lock().is_ok_and(|mut writer| {
+            self.drain_into(&mut writer.unwritten);
+            writer.try_write()
+        });
+        if !is_written || self.lock().frames > 0 {
+            self.wake_writer();
+        }
     }
 
     /// Waits until a frame may have been queued. Supports one waiting task.
@@ -157,7 +174,15 @@ impl Waiting {
 mod tests {
     use super::*;
     use crate::FrameKind;
+    use crate::writer::FrameWriter;
     use bytes::Bytes;
+    use std::sync::Arc;
+    use synod_tls::Stream;
+
+    fn writer() -> SharedWriter {
+        let (_, socket) = Stream::pair_in_memory().0.into_split();
+        FrameWriter::shared(socket, Arc::default())
+    }
 
     fn frame(bytes: usize) -> Frame {
         Frame::without_group(FrameKind::Group, Bytes::from(vec![7; bytes]))
@@ -172,12 +197,12 @@ mod tests {
     #[test]
     fn frames_over_either_bound_are_dropped() {
         let outbox = Outbox::default();
-        outbox.open();
+        outbox.open(writer());
         for _ in 0..OUTBOX_FRAMES_MAX {
             assert_eq!(outbox.push(frame(0)), PushResult::Queued);
         }
         assert_eq!(outbox.push(frame(0)), PushResult::Full);
-        outbox.open();
+        outbox.open(writer());
         let quarter = frame(OUTBOX_BYTES_MAX / 4);
         for _ in 0..3 {
             assert_eq!(outbox.push(quarter.clone()), PushResult::Queued);
@@ -189,7 +214,7 @@ mod tests {
     #[test]
     fn many_frames_leave_in_one_write_in_order() {
         let outbox = Outbox::default();
-        outbox.open();
+        outbox.open(writer());
         (0..100).for_each(|size| assert_eq!(outbox.push(frame(size)), PushResult::Queued));
         let mut raw = Vec::new();
         assert!(outbox.drain_into(&mut raw));
@@ -208,7 +233,7 @@ mod tests {
     #[test]
     fn a_heartbeat_waits_for_no_more_than_a_turn_of_each_other_group() {
         let outbox = Outbox::default();
-        outbox.open();
+        outbox.open(writer());
         (0..20).for_each(|_| assert_eq!(outbox.push(frame_of(1, 1 << 20)), PushResult::Queued));
         assert_eq!(outbox.push(frame_of(2, 9)), PushResult::Queued);
         let batches = [outbox.take_batch(), outbox.take_batch()].concat();
@@ -219,7 +244,7 @@ mod tests {
     #[test]
     fn a_group_that_fills_the_queue_leaves_a_little_space_for_the_others() {
         let outbox = Outbox::default();
-        outbox.open();
+        outbox.open(writer());
         while outbox.push(frame_of(1, OUTBOX_SHARE_BYTES)) == PushResult::Queued {}
         let half = frame_of(2, OUTBOX_SHARE_BYTES / 2);
         assert_eq!(outbox.push(half.clone()), PushResult::Queued);
@@ -229,7 +254,7 @@ mod tests {
     #[test]
     fn frames_that_leave_make_space_for_others() {
         let outbox = Outbox::default();
-        outbox.open();
+        outbox.open(writer());
         let quarter = frame(OUTBOX_BYTES_MAX / 4);
         for _ in 0..5 {
             assert_eq!(outbox.push(quarter.clone()), PushResult::Queued);

@@ -287,26 +287,47 @@ impl<L: LocalPeer> Transport<L> {
     /// Sends a message to `store`'s member of `group`, or drops it if there is no connection or the
     /// queue is full. Never blocks, and can be called from any thread.
     pub fn send(&self, store: StoreId, group: GroupId, body: Bytes) {
+        if let Some(outbox) = self.queue(store, group, body) {
+            outbox.wake_writer();
+        }
+    }
+
+    /// Sends messages like [`Transport::send`], but writes them on this thread if their connections are idle. That saves a thread
+    /// outside of the transport's runtime from waking it. Never blocks.
+    pub fn send_now(&self, messages: impl IntoIterator<Item = (StoreId, GroupId, Bytes)>) {
+        let mut outboxes: Vec<Arc<Outbox>> = Vec::new();
+        for (store, group, body) in messages {
+            let Some(outbox) = self.queue(store, group, body) else { continue };
+            if !outboxes.iter().any(|known| Arc::ptr_eq(known, &outbox)) {
+                outboxes.push(outbox);
+            }
+        }
+        outboxes.iter().for_each(|outbox| outbox.write_now());
+    }
+
+    /// Returns the queue that has taken the message, unless it was dropped.
+    fn queue(&self, store: StoreId, group: GroupId, body: Bytes) -> Option<Arc<Outbox>> {
         if body.len() > FRAME_BODY_BYTES_MAX {
             let bytes = body.len();
             error!(%store, %group, bytes, "dropped a message larger than a frame");
-            return;
+            return None;
         }
         let outbox = {
             let routes = self.shared.routes.read().unwrap_or_else(PoisonError::into_inner);
             routes.get(&store).cloned()
         };
-        let pushed = match outbox {
+        let pushed = match &outbox {
             Some(outbox) => outbox.push(Frame { kind: FrameKind::Group, group, body }),
             None => PushResult::Closed,
         };
         let counter = match pushed {
-            PushResult::Queued => return,
+            PushResult::Queued => return outbox,
             PushResult::Full => &self.shared.dropped_full,
             PushResult::Closed => &self.shared.dropped_unconnected,
         };
         counter.fetch_add(1, Ordering::Relaxed);
         self.shared.links.to(store).dropped.add(1);
+        None
     }
 
     /// Opens a byte stream to a service of `store`, over a new connection. The stream stays open

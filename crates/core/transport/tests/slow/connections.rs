@@ -81,6 +81,34 @@ async fn messages_arrive_with_the_store_that_the_handshake_gave() {
 }
 
 #[tokio::test]
+async fn messages_that_the_caller_writes_keep_their_order_when_the_socket_is_full() {
+    let (a, mut b) = (start("a", 1).await, start("b", 2).await);
+    a.transport.set_peers(&[at("b", b.address)]);
+    send_until_seen(&a, &mut b, 2, "hello").await;
+    let sent_bytes = || a.transport.link_to(StoreId(2)).sent_bytes;
+    let body = |number: u8| Bytes::from(vec![number; 100_003]);
+    let before = sent_bytes();
+    // No task runs meanwhile, so nobody reads the socket.
+    for number in 0..200 {
+        if number % 3 == 2 {
+            a.transport.send(StoreId(2), GroupId(1), body(number));
+        } else {
+            a.transport.send_now([(StoreId(2), GroupId(1), body(number))]);
+        }
+    }
+    let written = sent_bytes() - before;
+    assert!(0 < written && written < 200 * 100_000, "{written} bytes");
+    let mut expected = 0;
+    while expected < 200 {
+        let Seen::Message(_, group, seen) = next(&mut b).await else { panic!("refused") };
+        if group == GroupId(1) {
+            assert!(seen == body(expected), "message {expected} differs");
+            expected += 1;
+        }
+    }
+}
+
+#[tokio::test]
 async fn a_peer_that_restarts_is_found_again() {
     let (a, mut b) = (start("a", 1).await, start("b", 2).await);
     a.transport.set_peers(&[at("b", b.address)]);
