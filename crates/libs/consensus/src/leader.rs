@@ -288,6 +288,20 @@ impl Replica {
         }
     }
 
+    /// Whether [`Replica::on_persisted`] could win an election or commit an entry now. If not, the host may report its writes
+    /// with the next input.
+    #[must_use]
+    pub fn needs_own_write(&self) -> bool {
+        match &self.state {
+            State::Follower => false,
+            State::PreCandidate { .. } | State::Candidate { .. } | State::Preparing(_) => true,
+            State::Leader(leadership) => {
+                let own = self.log.last().0;
+                self.reached_by_quorum(leadership, own, |it| it.matched.0) > self.committed.0
+            }
+        }
+    }
+
     /// Raft commits by counting only entries of its own term (section 5.4.2 of the paper).
     /// Everything that is counted under a Multi-Paxos ballot was accepted under it.
     fn may_commit_by_counting(&self, index: LogIndex) -> bool {
