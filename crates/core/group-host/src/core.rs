@@ -20,7 +20,7 @@ use crate::core_group::CoreGroup;
 use crate::departure::Departure;
 use crate::inbox::{Inbox, InboxBatch};
 use crate::recording::Recording;
-use crate::review::Stall;
+use crate::review::{Review, Stall};
 use crate::trace_point;
 use crate::tuning::Tuning;
 use std::collections::{BTreeMap, BTreeSet};
@@ -162,8 +162,8 @@ impl Core {
         for (group, departure) in batch.left {
             self.leave(group, departure);
         }
-        if let Some(catch_up_bytes) = batch.review {
-            self.review(catch_up_bytes);
+        if let Some(review) = batch.review {
+            self.review(review);
         }
     }
 
@@ -179,8 +179,9 @@ impl Core {
         }
     }
 
-    /// Publishes who is far behind and whether the disk hangs, and divides `catch_up_bytes` among the groups that need them.
-    fn review(&mut self, catch_up_bytes: usize) {
+    /// Publishes who is far behind and whether the disk hangs, divides `catch_up_bytes` among the groups that need them, and
+    /// decides which groups defer work.
+    fn review(&mut self, Review { catch_up_bytes, may_defer }: Review) {
         for group in self.groups.values() {
             group.shared.set_backlogs(group.recorded.group().backlogs());
         }
@@ -194,6 +195,11 @@ impl Core {
         let ids: Vec<GroupId> = self.groups.keys().copied().collect();
         for id in ids {
             self.handle(id, Input::AllowCatchUp(share_bytes));
+            // The node itself follows group 0.
+            let may_defer = may_defer && id != GroupId::META;
+            let group = self.groups.get_mut(&id).expect("a review removes no group");
+            let defers = group.review_deferral(may_defer);
+            self.handle(id, Input::Defer(defers));
         }
     }
 

@@ -1,9 +1,11 @@
 //! A group as the core owns it. It reaches the core through the inbox.
 
 use crate::entry_times::EntryTimes;
+use crate::limits::DEFERRING_ENTRIES_MIN;
 use crate::recording::Recording;
 use crate::shared_status::SharedGroup;
 use std::sync::Arc;
+use synod_consensus::LogIndex;
 use synod_group::StatusMark;
 use synod_group::recording::RecordedGroup;
 
@@ -18,6 +20,8 @@ pub(crate) struct CoreGroup {
     pub(crate) confirmed_reads: u64,
     /// The mark of the status in `shared`, unless the group has written since.
     pub(crate) published: Option<StatusMark>,
+    /// The commit index at the last review.
+    reviewed: LogIndex,
 }
 
 impl CoreGroup {
@@ -33,7 +37,16 @@ impl CoreGroup {
             times: EntryTimes::default(),
             confirmed_reads: 0,
             published: None,
+            reviewed: LogIndex::ZERO,
         }
+    }
+
+    /// Decides whether the group defers work until the next review.
+    pub(crate) fn review_deferral(&mut self, may_defer: bool) -> bool {
+        let committed = self.recorded.group().replica().committed();
+        let before = std::mem::replace(&mut self.reviewed, committed);
+        let is_busy = committed >= before.plus(DEFERRING_ENTRIES_MIN);
+        self.shared.readership.review(may_defer && is_busy)
     }
 
     pub(crate) fn record(&mut self) {

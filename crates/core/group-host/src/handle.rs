@@ -8,6 +8,7 @@ use crate::inbox::{Inbox, PeerMessage};
 use crate::log_thread::LogTask;
 use crate::queue::Queue;
 use crate::requests::Requests;
+use crate::review::Review;
 use crate::shared_status::{CoreStatus, SharedGroup, SharedStatus};
 use crate::snapshot_thread::SnapshotTask;
 use crate::stop_signal::StopSignal;
@@ -16,7 +17,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock, Weak};
 use synod_access::{Failure, Leadership, NodeMetrics, Refused, StateMetrics};
 use synod_consensus::{GroupId, LogIndex, StoreId};
-use synod_group::{GroupMessage, GroupStatus};
+use synod_group::{GroupMessage, GroupStatus, Input};
 use synod_mvcc::Reader;
 use synod_pacer::Pacer;
 use tokio::sync::{Mutex, Semaphore};
@@ -171,10 +172,21 @@ impl HostHandle {
         self.shared.log.push(LogTask::LowOnSpace(is_low), 0);
     }
 
-    /// Has the core review its groups. Their logs may keep `catch_up_bytes` together for followers that catch up. Must be called
-    /// every [`REVIEW_INTERVAL`](crate::limits::REVIEW_INTERVAL).
-    pub fn review(&self, catch_up_bytes: usize) {
-        self.shared.inbox.review(catch_up_bytes);
+    /// Has the core review its groups. Must be called every [`REVIEW_INTERVAL`](crate::limits::REVIEW_INTERVAL).
+    pub fn review(&self, review: Review) {
+        self.shared.inbox.review(review);
+    }
+
+    /// The published state of a group, for clients and services. The group then defers no work on this node for a second or two.
+    ///
+    /// # Errors
+    /// As [`HostHandle::hosted`].
+    pub fn read(&self, group: GroupId) -> Result<Reader, Failure> {
+        let hosted = self.hosted(group)?;
+        if hosted.readership.note_read() {
+            self.shared.inbox.completion(group, Input::Defer(false));
+        }
+        Ok(hosted.reader())
     }
 
     /// Whether the log has stored nothing for seconds, in which other members have committed entries. Requests are refused

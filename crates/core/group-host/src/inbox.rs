@@ -10,6 +10,7 @@
 use crate::core_group::CoreGroup;
 use crate::departure::{Departure, Leftover};
 use crate::limits::{INBOX_BYTES_MAX, INBOX_MESSAGES_MAX};
+use crate::review::Review;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -58,8 +59,8 @@ pub(crate) struct InboxBatch {
     pub(crate) questions: Vec<(GroupId, RequestId, Bytes, Instant)>,
     /// Requests to transfer leadership.
     pub(crate) controls: Vec<(GroupId, Input)>,
-    /// The groups are due for a review, and their logs may keep this many bytes together for followers that catch up.
-    pub(crate) review: Option<usize>,
+    /// The groups are due for a review.
+    pub(crate) review: Option<Review>,
     /// The log has failed permanently.
     pub(crate) log_failed: bool,
     /// The core must stop.
@@ -207,8 +208,8 @@ impl Inbox {
         self.add(|batch| batch.completions.push((group, input)));
     }
 
-    pub(crate) fn review(&self, catch_up_bytes: usize) {
-        self.add(|batch| batch.review = Some(catch_up_bytes));
+    pub(crate) fn review(&self, review: Review) {
+        self.add(|batch| batch.review = Some(review));
     }
 
     pub(crate) fn log_failed(&self) {

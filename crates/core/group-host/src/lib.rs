@@ -29,6 +29,7 @@
 //! cycle. `stage_tests.rs` delays the disks and links of three hosts. `crates/core/node/tests/` runs hosts in whole nodes.
 
 mod admission;
+mod answers;
 mod apply;
 mod auto_compaction;
 mod clock;
@@ -58,6 +59,7 @@ mod publish;
 mod queue;
 pub mod random;
 mod read_key;
+mod readership;
 mod recording;
 mod requests;
 mod review;
@@ -92,6 +94,7 @@ pub use host::Host;
 pub use peer_sender::PeerSender;
 pub use publish::publish;
 pub use read_key::read_key;
+pub use review::Review;
 pub use shared_status::{CoreStatus, SharedGroup, SharedStatus};
 pub use start::OpenHost;
 pub use stop_signal::StopSignal;

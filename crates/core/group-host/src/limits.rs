@@ -127,6 +127,10 @@ pub const TIMED_WRITES_MAX: usize = 4096;
 /// How often the core reviews its groups.
 pub const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
 
+/// A group that nobody reads on this node defers work if it commits so many entries between two reviews. At lower rates, a timer
+/// would have to end most deferrals, which costs more than they save.
+pub const DEFERRING_ENTRIES_MIN: u64 = 100;
+
 /// A disk counts as stalled after this many reviews without a write. A busy disk can take a second or two for a sync.
 pub const STALLED_REVIEWS_MIN: u32 = 4;
 

@@ -269,9 +269,8 @@ impl LogThread {
 
     fn report(&self, unsynced: &mut Unsynced, synced: Instant) {
         self.inbox.persisted(&unsynced.persisted, synced);
-        for (group, response) in unsynced.responses.drain(..) {
-            self.sender.send(group, &response);
-        }
+        self.sender.send_now(&unsynced.responses);
+        unsynced.responses.clear();
         for installed in unsynced.installed.drain(..) {
             // The caller may have given up.
             let _ = installed.send(());

@@ -1,7 +1,7 @@
 //! A write or a read that waits for its outcome. It charges its stages to the client's request, also if the client gives up.
 
+use crate::answers::Timed;
 use crate::handle::HostHandle;
-use crate::requests::Timed;
 use crate::timeline::Timeline;
 use crate::timings::Kind;
 use std::pin::Pin;

@@ -4,6 +4,7 @@
 //! - A request is answered once, by the thread that takes it out of the table.
 //! - Closing the table ends every request that is still in it.
 
+use crate::answers::{Answers, Recipient, deliver};
 use crate::failure::{failure_of, transfer_failure_of};
 use crate::timeline::Timeline;
 use bytes::Bytes;
@@ -16,16 +17,13 @@ use synod_group::{Outcome, RequestId};
 use synod_mvcc::Applied;
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
-/// The outcome of a request, and where its time went.
-pub(crate) type Timed<T> = (Result<T, Failure>, Timeline);
-
 /// Where the outcome of a request goes.
 #[derive(Debug)]
 pub(crate) enum Waiter {
     /// A client's command.
-    Propose(oneshot::Sender<Timed<Applied>>, OwnedSemaphorePermit),
+    Propose(Recipient<Applied>, OwnedSemaphorePermit),
     /// A client's read.
-    Read(oneshot::Sender<Timed<()>>, OwnedSemaphorePermit),
+    Read(Recipient<()>, OwnedSemaphorePermit),
     /// A client's question.
     Ask(oneshot::Sender<Result<Bytes, Failure>>, OwnedSemaphorePermit),
     /// An operator's request.
@@ -99,24 +97,45 @@ impl Requests {
         self.lock().table.remove(&id)
     }
 
-    /// Answers a client's command with the result of its entry.
-    pub(crate) fn applied(&self, id: RequestId, applied: Applied, now: Instant) {
-        if let Some((Waiter::Propose(sender, _permit), timeline)) = self.take(id) {
-            let _ = sender.send((Ok(applied), Timeline { ended: Some(now), ..timeline }));
+    /// Answers clients' commands with the results of their entries.
+    pub(crate) fn applied(&self, results: impl Iterator<Item = (RequestId, Applied)>) {
+        let (mut answers, ended) = (Answers::new(), Some(Instant::now()));
+        for (id, applied) in results {
+            if let Some((Waiter::Propose(recipient, _permit), timeline)) = self.take(id) {
+                answers.push((recipient, (Ok(applied), Timeline { ended, ..timeline })));
+            }
         }
+        deliver(answers);
     }
 
-    /// Answers a request as its group has ended it. Returns the id of a lease keeper's own request.
-    pub(crate) fn finish(&self, id: RequestId, outcome: Outcome) -> Option<RequestId> {
+    /// Answers requests as their group has ended them. Returns the ids of a lease keeper's own requests.
+    pub(crate) fn finish_all(
+        &self,
+        outcomes: impl Iterator<Item = (RequestId, Outcome)>,
+    ) -> Vec<RequestId> {
+        let mut reads = Answers::new();
+        let of_keeper = outcomes.filter_map(|(id, outcome)| self.end(id, outcome, &mut reads));
+        let of_keeper = of_keeper.collect();
+        deliver(reads);
+        of_keeper
+    }
+
+    /// Answers one request that was not applied. A lease keeper does not learn of it.
+    pub(crate) fn finish(&self, id: RequestId, outcome: Outcome) {
+        self.finish_all(std::iter::once((id, outcome)));
+    }
+
+    /// Answers a request, except that the answer to a read is added to `reads`. Returns the id of a lease keeper's own request.
+    fn end(&self, id: RequestId, outcome: Outcome, reads: &mut Answers<()>) -> Option<RequestId> {
         let (waiter, mut timeline) = self.take(id)?;
         timeline.ended = Some(Instant::now());
         match waiter {
-            Waiter::Propose(sender, _permit) => {
+            Waiter::Propose(recipient, _permit) => {
                 self.proposals_failed.fetch_add(1, Ordering::Relaxed);
-                let _ = sender.send((Err(failure_of(outcome)), timeline));
+                recipient.send((Err(failure_of(outcome)), timeline));
             }
-            Waiter::Read(sender, _permit) => {
-                let _ = sender.send((read_result(outcome), timeline));
+            Waiter::Read(recipient, _permit) => {
+                reads.push((recipient, (read_result(outcome), timeline)));
             }
             Waiter::Ask(sender, _permit) => {
                 let _ = sender.send(Err(failure_of(outcome)));

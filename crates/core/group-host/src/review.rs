@@ -1,7 +1,17 @@
-//! Tells a disk that hangs from one that is overloaded, and from a cluster whose disks all hang.
+//! The core's regular review of its groups. It tells a disk that hangs from one that is overloaded, and from a cluster whose
+//! disks all hang.
 
 use crate::limits::STALLED_REVIEWS_MIN;
 use synod_consensus::LogIndex;
+
+/// What the node allows its groups until the next review.
+#[derive(Clone, Copy, Debug)]
+pub struct Review {
+    /// What their logs may keep together for followers that catch up, in bytes.
+    pub catch_up_bytes: usize,
+    /// Whether all members know [`GroupMessage::DeferCommits`](synod_group::GroupMessage::DeferCommits).
+    pub may_defer: bool,
+}
 
 /// What the core's regular reviews of its groups have shown of the log.
 #[derive(Clone, Debug, Default)]

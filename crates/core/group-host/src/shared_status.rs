@@ -2,6 +2,7 @@
 
 use crate::admission::Admission;
 use crate::history::History;
+use crate::readership::Readership;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
@@ -70,6 +71,7 @@ pub struct SharedGroup {
     is_suspended: AtomicBool,
     has_no_room_to_catch_up: AtomicBool,
     history: History,
+    pub(crate) readership: Readership,
     admission: RwLock<Admission>,
     backlogs: RwLock<Vec<(StoreId, Backlog)>>,
     is_data_group: AtomicBool,
@@ -195,6 +197,7 @@ impl SharedGroup {
             is_suspended: AtomicBool::new(false),
             has_no_room_to_catch_up: AtomicBool::new(false),
             history,
+            readership: Readership::default(),
             admission: RwLock::default(),
             backlogs: RwLock::default(),
             is_data_group: AtomicBool::default(),

@@ -1,6 +1,7 @@
 //! Submits requests to hosted groups: commands, reads, questions to the leader, and changes of leader
 //! and membership.
 
+use crate::answers::Recipient;
 use crate::failure::StopReason;
 use crate::handle::HostHandle;
 use crate::pending::Pending;
@@ -84,8 +85,8 @@ impl HostHandle {
         deadline: Instant,
         timeline: Timeline,
     ) -> Result<Pending<Applied>, Failure> {
-        let (sender, receiver) = oneshot::channel();
-        let request = self.add_request(Waiter::Propose(sender, permit), timeline)?;
+        let (recipient, receiver) = Recipient::new();
+        let request = self.add_request(Waiter::Propose(recipient, permit), timeline)?;
         let only_in_round = context.only_in_term();
         let proposal = Proposal { request, payload, deadline, only_in_round };
         self.shared.inbox.propose(context.group(), proposal);
@@ -106,8 +107,8 @@ impl HostHandle {
 
     fn begin_read(&self, group: GroupId) -> Result<Pending<()>, Failure> {
         let permit = self.admit(group)?;
-        let (sender, receiver) = oneshot::channel();
-        let request = self.add_request(Waiter::Read(sender, permit), Timeline::begin())?;
+        let (recipient, receiver) = Recipient::new();
+        let request = self.add_request(Waiter::Read(recipient, permit), Timeline::begin())?;
         self.shared.inbox.read(group, request, self.deadline());
         Ok(Pending { host: self.clone(), kind: Kind::Read, request, receiver })
     }

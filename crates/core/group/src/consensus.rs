@@ -14,7 +14,7 @@ use std::fmt;
 use std::time::Duration;
 use synod_consensus::{
     Ballot, Change, Config, Effects, Entry, Instant, LogIndex, LogReadId, Membership, Message,
-    NotTaken, Origin, ReadId, Replica, SnapshotMeta, SoftState, StoreId, WriteId,
+    NotTaken, Origin, ReadId, Replica, Role, SnapshotMeta, SoftState, StoreId, WriteId,
 };
 
 /// A consensus implementation that decides a group's log.
@@ -122,6 +122,11 @@ pub trait Consensus: fmt::Debug {
     fn last_index(&self) -> LogIndex;
     /// [`Replica::entry`].
     fn entry(&self, index: LogIndex) -> Option<&Entry>;
+
+    /// [`Replica::needs_own_write`]. An implementation without it wakes its host more often.
+    fn needs_own_write(&self) -> bool {
+        self.soft_state().role != Role::Follower
+    }
 
     /// [`Replica::align_heartbeats`]. Others need not do it: it only saves processor time.
     fn align_heartbeats(&mut self) {}
@@ -241,6 +246,10 @@ impl Consensus for Replica {
         Replica::propose(self, now, proposals)
     }
 
+    fn needs_own_write(&self) -> bool {
+        Replica::needs_own_write(self)
+    }
+
     fn align_heartbeats(&mut self) {
         Replica::align_heartbeats(self);
     }
@@ -287,6 +296,10 @@ impl Consensus for Box<dyn Consensus> {
         proposals: Vec<(Origin, Bytes)>,
     ) -> Result<LogIndex, NotTaken> {
         (**self).propose_all(now, proposals)
+    }
+
+    fn needs_own_write(&self) -> bool {
+        (**self).needs_own_write()
     }
 
     fn align_heartbeats(&mut self) {

@@ -3,6 +3,7 @@
 use crate::catch_up::Retention;
 use crate::control::LeadershipTransfers;
 use crate::damage::Damages;
+use crate::deferral::Deferral;
 use crate::leader_term::LeaderTerm;
 use crate::limits::NUMBERS_PER_STAY;
 use crate::proposals::Proposals;
@@ -54,6 +55,7 @@ pub struct Group<C = Replica> {
     /// The generation that the log names.
     pub(crate) generation: Generation,
     pub(crate) damages: Damages,
+    pub(crate) deferral: Deferral,
     pub(crate) effects: GroupEffects,
     replica_effects: Effects,
     pub(crate) stopped: Option<&'static str>,
@@ -135,6 +137,7 @@ impl<C: Consensus> Group<C> {
             retention: Retention::default(),
             generation,
             damages: Damages::default(),
+            deferral: Deferral::default(),
             effects: GroupEffects::default(),
             replica_effects: Effects::default(),
             stopped: None,
@@ -170,6 +173,7 @@ impl<C: Consensus> Group<C> {
             Input::Applied(index) => self.on_applied(index),
             Input::Flushed(index) => self.flushed(index),
             Input::AllowCatchUp(bytes) => self.allow_catch_up(bytes),
+            Input::Defer(is_allowed) => self.allow_deferral(is_allowed),
             Input::SnapshotOpened { session, index } => self.snapshot_opened(session, index),
             Input::ChunkRead { session, number, chunk, resume, last } => {
                 self.chunk_read(session, number, chunk, resume, last);
@@ -195,6 +199,7 @@ impl<C: Consensus> Group<C> {
         self.transfers.expire(self.now, outcomes);
         self.tick_snapshots();
         self.tick_damage();
+        self.deferral.tick(self.now, &mut self.effects.messages);
     }
 
     fn receive(&mut self, from: StoreId, message: GroupMessage) {
@@ -235,6 +240,9 @@ impl<C: Consensus> Group<C> {
             GroupMessage::StateDamaged { damage, wants_snapshot } => {
                 self.peer_damaged(from, damage, wants_snapshot)
             }
+            GroupMessage::DeferCommits { is_allowed } => {
+                self.follower_allows_deferral(from, is_allowed);
+            }
         }
     }
 
@@ -252,6 +260,7 @@ impl<C: Consensus> Group<C> {
         self.translate(&mut taken);
         self.replica_effects = taken;
         self.send_answers();
+        self.defer_or_release_entries();
         self.effects.committed = self.has_committed();
         let effects = &mut self.effects;
         out.messages.append(&mut effects.messages);
@@ -281,6 +290,7 @@ impl<C: Consensus> Group<C> {
             self.snapshot_needed(needed.to);
         }
         if let Some(soft_state) = taken.soft_state.take() {
+            self.deferral.end_leadership(&mut self.effects.messages);
             if soft_state.role == Role::Leader {
                 self.leader_term.begin(soft_state.ballot);
             }
@@ -333,7 +343,8 @@ impl<C: Consensus> Group<C> {
     }
 
     fn has_committed(&self) -> bool {
-        !self.is_switching() && !self.is_paused() && self.replica.applicable() > self.last_taken
+        let must_wait = self.is_switching() || self.is_paused() || self.deferral.keeps_entries();
+        !must_wait && self.replica.applicable() > self.last_taken
     }
 
     /// Returns the next committed entries to apply: at least one if there is any, and about
@@ -364,15 +375,17 @@ impl<C: Consensus> Group<C> {
 
     /// Returns which progress reports the group needs now. The host may delay the others until it
     /// has another input to hand in, which saves wake-ups: most writes and applied entries of a
-    /// follower trigger nothing.
+    /// follower trigger nothing, and neither does a leader's write before a follower has it.
     #[must_use]
     pub fn awaited(&self) -> Awaited {
         let has_committed = self.has_committed();
-        let follows = self.replica.soft_state().role == Role::Follower;
         let undurable = self.replica.committed() > self.replica.applicable();
         let asked = !self.read_waits.is_empty() || !self.ask_waits.is_empty();
         Awaited {
-            persisted: !follows || undurable || has_committed || self.is_switching(),
+            persisted: self.replica.needs_own_write()
+                || undurable
+                || has_committed
+                || self.is_switching(),
             applied: asked || has_committed,
         }
     }
@@ -388,6 +401,7 @@ impl<C: Consensus> Group<C> {
             .min(self.transfers.next_deadline())
             .min(self.next_snapshot_timeout())
             .min(self.next_damage_timeout())
+            .min(self.deferral.next_timeout())
     }
 
     /// Returns the group's status.
@@ -480,7 +494,7 @@ impl<C: Consensus> Group<C> {
     }
 
     pub(crate) fn send(&mut self, to: StoreId, message: GroupMessage) {
-        self.effects.messages.push(Outgoing { to, message });
+        self.deferral.send(self.now, Outgoing { to, message }, &mut self.effects.messages);
     }
 
     pub(crate) fn refuse(&mut self, request: RequestId, reason: RefusedReason) {

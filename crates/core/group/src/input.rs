@@ -109,6 +109,9 @@ pub enum Input {
     /// From now on, the log may keep this many more bytes for followers that catch up; at first none. The host repeats it
     /// regularly, and the log then drops what they no longer need.
     AllowCatchUp(usize),
+    /// Whether the work for commits that nobody waits on may be deferred; at first not. While it may, the host repeats this every
+    /// second. All members must know [`GroupMessage::DeferCommits`].
+    Defer(bool),
     /// Answers [`SnapshotEffect::Open`](crate::SnapshotEffect::Open): the host holds a view of the
     /// applied state.
     SnapshotOpened {

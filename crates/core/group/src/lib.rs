@@ -27,6 +27,7 @@ mod config;
 mod consensus;
 mod control;
 mod damage;
+mod deferral;
 mod effects;
 mod group;
 mod input;

@@ -75,3 +75,16 @@ pub const SNAPSHOT_REMINDERS_MAX: u32 = 200;
 /// A sender that is still reading a chunk says so to this many repeated requests: also for five minutes. Reading takes seconds
 /// where the engine has to skip millions of deleted records.
 pub const SLOW_READ_NOTICES_MAX: u32 = 600;
+
+/// How long the work for a commit that nobody waits on is deferred. At 100 writes a second, most are followed by another one
+/// within this time.
+pub const DEFERRAL: Duration = Duration::from_millis(20);
+
+/// A follower's consent to deferred commit messages lasts this long, because its withdrawal may be lost. Hosts repeat it every second.
+pub const DEFERRAL_CONSENT: Duration = Duration::from_millis(2_500);
+
+/// The most committed entries that are deferred. The first read on the store, or its next proposal, waits while they are applied.
+pub const DEFERRED_ENTRIES_MAX: u64 = 16;
+
+/// Larger entries are not deferred: applying one takes longer than waking a thread.
+pub const DEFERRED_PAYLOAD_BYTES_MAX: usize = 4 << 10;

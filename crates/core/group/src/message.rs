@@ -113,6 +113,11 @@ pub enum GroupMessage {
         /// Whether it asks the receiver for a [`GroupMessage::SnapshotOffer`].
         wants_snapshot: bool,
     },
+    /// To the leader: whether it may defer the messages that only announce a commit. Needs cluster version 5.
+    DeferCommits {
+        /// `false` withdraws the consent, which also expires.
+        is_allowed: bool,
+    },
 }
 
 /// A question forwarded to the leader.

@@ -128,8 +128,9 @@ impl<C: Consensus> Group<C> {
         } else {
             Err(NotTaken::NotLeader)
         };
-        if let Err(why) = taken {
-            self.reply_not_taken(&forwarded, why);
+        match taken {
+            Ok(()) => self.deferral.awaited_by(from, self.replica.last_index()),
+            Err(why) => self.reply_not_taken(&forwarded, why),
         }
     }
 

@@ -177,6 +177,7 @@ fn put_input(out: &mut Writer, input: &Input) {
         }
         Input::Rebuilt => _ = out.u8(21),
         Input::AllowCatchUp(bytes) => _ = out.u8(24).varint(*bytes as u64),
+        Input::Defer(is_allowed) => _ = out.u8(26).bool(*is_allowed),
     }
 }
 
@@ -306,6 +307,7 @@ fn get_input(input: &mut Reader) -> Result<Input, DecodeError> {
             }
         }
         21 => Input::Rebuilt,
+        26 => Input::Defer(input.bool()?),
         22 => Input::HandOver {
             request: RequestId(input.varint()?),
             deadline: Instant(input.varint()?),

@@ -97,6 +97,9 @@ fn put_message(out: &mut Writer, message: &GroupMessage) {
         GroupMessage::StateDamaged { damage, wants_snapshot } => {
             out.u8(13).bool(*damage == Damage::Halted).bool(*wants_snapshot);
         }
+        GroupMessage::DeferCommits { is_allowed } => {
+            out.u8(14).bool(*is_allowed);
+        }
     }
 }
 
@@ -160,6 +163,7 @@ fn get_message(input: &mut Reader) -> Result<GroupMessage, DecodeError> {
         13 => {
             GroupMessage::StateDamaged { damage: get_damage(input)?, wants_snapshot: input.bool()? }
         }
+        14 => GroupMessage::DeferCommits { is_allowed: input.bool()? },
         other => return Err(DecodeError::UnknownTag("message kind", u64::from(other))),
     })
 }

@@ -5,6 +5,8 @@
 mod catch_up;
 #[path = "operators/damage.rs"]
 mod damage;
+#[path = "operators/deferral.rs"]
+mod deferral;
 
 use bytes::Bytes;
 use std::time::Duration;

@@ -93,7 +93,7 @@ impl Backend for NodeHandle {
     }
 
     fn reader(&self, context: &Context) -> Result<Reader, Failure> {
-        Ok(self.host().hosted(context.group())?.reader())
+        self.host().read(context.group())
     }
 
     fn revision_changed(&self, context: &Context) -> Result<watch::Receiver<u64>, Failure> {

@@ -2,12 +2,14 @@
 
 mod trend;
 
+use crate::cluster_version::ClusterVersion;
 use crate::handle::NodeHandle;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use synod_access::{CATCHING_UP, MemberProblem, NOT_CATCHING_UP, catch_up_subject};
 use synod_consensus::{GroupId, StoreId};
 use synod_group::Backlog;
+use synod_group_host::Review;
 use synod_group_host::limits::REVIEW_INTERVAL;
 use tokio::time::{Instant, sleep};
 use trend::{Outlook, Trend};
@@ -24,7 +26,8 @@ type Replica = (StoreId, GroupId);
 pub(crate) async fn review_groups(node: NodeHandle) {
     let mut trends = BTreeMap::<Replica, Trend>::new();
     loop {
-        node.host().review(node.catch_up_bytes());
+        let may_defer = node.cluster_version() >= ClusterVersion::V5;
+        node.host().review(Review { catch_up_bytes: node.catch_up_bytes(), may_defer });
         sleep(node.host().clock().until_check(REVIEW_INTERVAL)).await;
 
         let backlogs = node.backlogs();

@@ -76,6 +76,7 @@ pub enum ClusterVersion {
     /// - Groups of Kafka's consumer protocol, the settings of groups, and the mark of a transaction that has timed out.
     /// - The streams of tables, and the settings of tables for encryption and point-in-time recovery.
     /// - Increments in commits, and puts that keep a lease (`IntentWrite::Update`).
+    /// - `GroupMessage::DeferCommits`.
     V5 = 5,
 }
 

@@ -134,6 +134,8 @@ pub struct Scenario {
     pub quorums: Option<QuorumSizes>,
     /// Cuts the power of a store (its index) at an operation of its disk, counted from its start.
     pub crash_at: Option<(usize, u64)>,
+    /// Whether stores begin and stop to defer the work for commits, at random.
+    pub defers: bool,
 }
 
 impl Scenario {

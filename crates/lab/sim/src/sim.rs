@@ -569,7 +569,17 @@ impl Sim {
         self.copies.received(to, &bytes);
         let message = decode_message(bytes).map_err(|error| self.broken(error.to_string()))?;
         let from = self.stores[from].id;
-        self.input(to, group, Input::Receive { from, message })
+        self.input(to, group, Input::Receive { from, message })?;
+        self.reconsider_deferral(to, group)
+    }
+
+    /// A node defers only while nobody reads. Here clients also read and watch meanwhile, which covers more.
+    fn reconsider_deferral(&mut self, place: StoreIndex, group: GroupId) -> Checked {
+        if !self.scenario.defers || !self.is_up(place) || !self.random.one_in(32) {
+            return Ok(());
+        }
+        let is_allowed = !self.random.one_in(4);
+        self.input(place, group, Input::Defer(is_allowed))
     }
 
     fn timer(&mut self, place: StoreIndex) -> Checked {

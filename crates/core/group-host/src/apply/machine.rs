@@ -251,8 +251,7 @@ impl StateMachine {
             self.apply(threads, committed).or_else(|fatal| self.halt(threads, fatal))?;
         }
         for request in requests.into_iter().filter(|_| self.is_halted) {
-            let _ =
-                threads.requests.finish(request, Outcome::Unknown(UnknownReason::BehindSnapshot));
+            threads.requests.finish(request, Outcome::Unknown(UnknownReason::BehindSnapshot));
         }
         Ok(())
     }
@@ -272,7 +271,7 @@ impl StateMachine {
                 }
             } else if let Some(request) = request {
                 let behind = Outcome::Unknown(UnknownReason::BehindSnapshot);
-                let _ = threads.requests.finish(request, behind);
+                threads.requests.finish(request, behind);
             }
         }
         self.publish(threads, &mut results)
@@ -297,12 +296,8 @@ impl StateMachine {
         self.shared.set_reader(self.key_space.reader());
         trace_point::record("apply has published");
         self.keeper.applied(threads.clock.now(), results, &self.key_space)?;
-        let now = Monotonic::now();
-        for (applied, request) in results.drain(..) {
-            if let Some(request) = request {
-                threads.requests.applied(request, applied, now);
-            }
-        }
+        let own = results.drain(..).filter_map(|(applied, request)| Some((request?, applied)));
+        threads.requests.applied(own);
         Ok(())
     }
 

@@ -1,7 +1,8 @@
 //! The apply threads with real key spaces, whose engines block on request. The test plays the core.
 
 use super::*;
-use crate::requests::{Timed, Waiter};
+use crate::answers::{Recipient, Timed};
+use crate::requests::Waiter;
 use crate::shared_status::{CoreStatus, SharedGroup};
 use crate::timeline::Timeline;
 use bytes::Bytes;
@@ -135,9 +136,9 @@ fn status(group: GroupId) -> CoreStatus {
 
 impl TestGroup {
     fn commit_payload(&mut self, payload: Bytes) -> Response {
-        let (sender, response) = oneshot::channel();
+        let (recipient, response) = Recipient::new();
         let permit = Arc::new(Semaphore::new(1)).try_acquire_owned().unwrap();
-        let request = self.host.requests.add(Waiter::Propose(sender, permit), Timeline::begin());
+        let request = self.host.requests.add(Waiter::Propose(recipient, permit), Timeline::begin());
         let index = LogIndex(self.log.len() as u64 + 1);
         let (origin, kind) = (Origin::default(), EntryKind::Command);
         let entry = Entry { index, ballot: BALLOT, origin, kind, payload };

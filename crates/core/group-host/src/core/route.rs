@@ -52,10 +52,8 @@ impl EffectRouter {
         for (request, answer) in effects.answers.drain(..) {
             self.requests.answer(request, answer);
         }
-        for (request, outcome) in effects.outcomes.drain(..) {
-            if let Some(request) = self.requests.finish(request, outcome) {
-                self.apply.push(group, ApplyTask::KeeperFailed(request));
-            }
+        for request in self.requests.finish_all(effects.outcomes.drain(..)) {
+            self.apply.push(group, ApplyTask::KeeperFailed(request));
         }
         effects.clear();
     }
@@ -78,7 +76,7 @@ impl EffectRouter {
     /// Refuses a request that no group takes.
     pub(super) fn refuse(&self, request: RequestId) {
         // The lease keeper of a group that was left needs no answer.
-        let _ = self.requests.finish(request, Outcome::Refused(RefusedReason::NoLeader));
+        self.requests.finish(request, Outcome::Refused(RefusedReason::NoLeader));
     }
 
     fn snapshot(&self, group: GroupId, effect: SnapshotEffect) {

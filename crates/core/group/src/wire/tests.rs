@@ -151,6 +151,7 @@ fn message() -> impl Strategy<Value = GroupMessage> {
         (prop::sample::select(vec![Damage::Degraded, Damage::Halted]), any::<bool>()).prop_map(
             |(damage, wants_snapshot)| GroupMessage::StateDamaged { damage, wants_snapshot }
         ),
+        any::<bool>().prop_map(|is_allowed| GroupMessage::DeferCommits { is_allowed }),
     ]
 }
 

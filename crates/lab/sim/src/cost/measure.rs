@@ -226,6 +226,7 @@ fn scenario(
         flush_every: 24 * 3_600 * SECOND,
         record: false,
         injected_fault,
+        defers: false,
         ..Scenario::quiet(0, protocol, 3)
     }
 }

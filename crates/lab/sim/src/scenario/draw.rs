@@ -77,6 +77,7 @@ impl Scenario {
             drift_assumed_per_million: drift_per_million,
             record: random.one_in(4),
             crash_at: None,
+            defers: Random::new(seed).split("deferral").one_in(3),
             spares: 0,
             operator: OperatorKinds::default(),
             operate_every: 0,

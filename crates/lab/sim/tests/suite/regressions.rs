@@ -1,12 +1,13 @@
 //! Property: what a seed once found stays fixed.
 //!
-//! The seeds lead to their cases only if questions wait for the entries before them.
+//! The seeds lead to their cases only if questions wait for the entries before them, and no store defers work.
 
 use synod_consensus::{ConsensusFault, Protocol};
 use synod_sim::{InjectedFault, Property, Report, Scenario, run};
 
 fn again(seed: u64, protocol: Protocol, injected_fault: InjectedFault) -> Report {
-    run(Scenario { injected_fault, questions_wait: true, ..Scenario::draw_any(seed, protocol) })
+    let drawn = Scenario::draw_any(seed, protocol);
+    run(Scenario { injected_fault, questions_wait: true, defers: false, ..drawn })
 }
 
 /// Two members remained in a group, and the removed ones were a quorum of the previous membership.

@@ -69,6 +69,8 @@ fn is_caught(
             setup_fault,
             producers,
             transactional_producers,
+            // The known seeds lead to their cases only so.
+            defers: false,
             ..scenario
         });
         if let Some(violation) = report.violation.filter(|it| it.property == property) {
