@@ -2,7 +2,7 @@
 
 use crate::MemoryMember;
 use crate::group::Replica;
-use crate::member::{CLUSTER_ID, CLUSTER_VERSION, ROUND_TRIP, not_modelled};
+use crate::member::{CLUSTER_ID, CLUSTER_VERSION, not_modelled};
 use crate::state::{MEMBERS, Proposal};
 use synod_access::{
     Administration, AlarmChange, Backend, BackupSource, CallFuture, ClusterVersions, Context,
@@ -14,7 +14,6 @@ use synod_consensus::StoreId;
 use synod_mvcc::{Applied, Command, LeaseId, LeaseTime, Reader, Renewal, Renewals, TransactionId};
 use synod_transaction::IntentResolution;
 use tokio::sync::{oneshot, watch};
-use tokio::time::sleep;
 
 impl MemoryMember {
     fn read_replica<T>(
@@ -38,8 +37,9 @@ impl Backend for MemoryMember {
             only_in_term: context.only_in_term(),
             outcome,
         });
+        let member = self.clone();
         Box::pin(async move {
-            sleep(ROUND_TRIP).await;
+            member.round_trip().await;
             receiver.await.unwrap_or(Err(Failure::Refused(Refused::Stopped)))
         })
     }

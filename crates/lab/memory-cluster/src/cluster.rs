@@ -1,8 +1,8 @@
 //! What a test does to the cluster.
 
-use crate::MemoryMember;
 use crate::member::lock;
 use crate::state::{MEMBERS, State};
+use crate::{Counts, MemoryMember};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 use synod_access::Backend;
@@ -84,6 +84,17 @@ impl MemoryCluster {
     /// Lets the paused member go on. Its waiting proposals arrive before it learns of any new leader.
     pub fn resume(&self) {
         lock(&self.state).resume();
+    }
+
+    /// What the members have asked of each other so far.
+    #[must_use]
+    pub fn counts(&self) -> Counts {
+        lock(&self.state).counts
+    }
+
+    /// Lets later calls between members take no time, so that requests succeed while the clock stands still.
+    pub fn remove_latency(&self) {
+        lock(&self.state).has_latency = false;
     }
 
     /// Moves the cluster time of all members on, and wakes what sleeps on it. Timers and leases do not notice.

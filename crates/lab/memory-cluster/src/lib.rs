@@ -9,6 +9,7 @@
 //! | a change of leader | [`MemoryCluster::elect`] |
 //! | a former leader that does not know it | [`MemoryCluster::pause`], and later [`MemoryCluster::resume`] |
 //! | expiry | [`MemoryCluster::step_time`] |
+//! | what a request costs | [`MemoryCluster::counts`] |
 //! | code that blocks a thread of its own | [`lockstep::spawn`] |
 //!
 //! # Invariants
@@ -18,12 +19,14 @@
 //!
 //! # Tests
 //! `tests/leaders.rs` tests the cluster together with the tasks of `synod-service`. The tests of `synod-files-server` and
-//! `synod-backup-server` cover stalled streams, pinned states and [`lockstep`].
+//! `synod-backup-server` cover stalled streams, pinned states and [`lockstep`]. `tests/request_costs/` pins what a request of
+//! each protocol costs.
 
 mod administration;
 mod backend;
 mod backups;
 mod cluster;
+mod counts;
 mod group;
 pub mod lockstep;
 mod member;
@@ -32,4 +35,5 @@ mod state;
 mod transactions;
 
 pub use cluster::{MemoryCluster, eventually};
+pub use counts::Counts;
 pub use member::MemoryMember;

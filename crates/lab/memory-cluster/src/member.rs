@@ -8,6 +8,7 @@ use synod_access::{
     SharedAlarms,
 };
 use synod_consensus::StoreId;
+use tokio::task::yield_now;
 use tokio::time::sleep;
 
 pub(crate) const CLUSTER_ID: u64 = 0x5d0c;
@@ -16,7 +17,7 @@ pub(crate) const CLUSTER_ID: u64 = 0x5d0c;
 pub(crate) const CLUSTER_VERSION: u32 = 5;
 
 /// How long a call that needs other members takes. So the tasks of the members interleave, and a loop of calls lets time pass.
-pub(crate) const ROUND_TRIP: Duration = Duration::from_millis(1);
+const ROUND_TRIP: Duration = Duration::from_millis(1);
 
 /// A member of a [`MemoryCluster`](crate::MemoryCluster). Clones are the same member.
 #[derive(Clone)]
@@ -79,14 +80,21 @@ impl MemoryMember {
         _ = paused.wait_for(|paused| *paused != Some(self.store)).await;
     }
 
+    /// Waits for the responses of other members.
+    pub(crate) async fn round_trip(&self) {
+        let has_latency = self.state().has_latency;
+        if has_latency { sleep(ROUND_TRIP).await } else { yield_now().await }
+    }
+
     /// Carries out a call that needs the other members: after a round trip, and not while this one is paused.
     pub(crate) fn with_majority<T>(
         &self,
         call: impl FnOnce(&mut State) -> Result<T, Failure> + Send + 'static,
     ) -> CallFuture<T> {
+        self.state().counts.quorum_calls += 1;
         let member = self.clone();
         Box::pin(async move {
-            sleep(ROUND_TRIP).await;
+            member.round_trip().await;
             member.until_running().await;
             call(&mut member.state())
         })

@@ -16,6 +16,8 @@ const FORWARDED_BYTES_MAX: usize = 64 << 10;
 /// The connection between two members, which passes no byte on while one of them is paused.
 #[derive(Clone)]
 struct Link {
+    /// The member that has opened it.
+    opener: MemoryMember,
     ends: [StoreId; 2],
     paused: watch::Receiver<Option<StoreId>>,
 }
@@ -45,6 +47,7 @@ impl Link {
             if length == 0 {
                 return to.shutdown().await;
             }
+            self.opener.state().counts.stream_writes += 1;
             to.write_all(&buffer[..length]).await?;
         }
     }
@@ -71,7 +74,8 @@ impl MemoryMember {
         let (near, far) = if to == self.store {
             Stream::pair_in_memory()
         } else {
-            Link { ends: [self.store, to], paused: state.paused.subscribe() }.open()
+            let paused = state.paused.subscribe();
+            Link { opener: self.clone(), ends: [self.store, to], paused }.open()
         };
         match offer.try_send((self.store, InboundStream::uncounted(far))) {
             Ok(()) => Ok(near),

@@ -1,5 +1,6 @@
 //! What the members share: the groups, who is paused, and the services that each offers to the others.
 
+use crate::Counts;
 use crate::group::Group;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,6 +28,9 @@ pub(crate) struct State {
     pub(crate) offers: Vec<(StoreId, synod_access::Service, Offer)>,
     /// The leader of group 0, as each member knows it.
     pub(crate) meta_leaders: BTreeMap<StoreId, watch::Sender<Option<StoreId>>>,
+    pub(crate) counts: Counts,
+    /// Whether calls that need other members take time.
+    pub(crate) has_latency: bool,
     started: tokio::time::Instant,
     last_seed: u64,
 }
@@ -49,6 +53,8 @@ impl State {
             held: Vec::new(),
             offers: Vec::new(),
             meta_leaders: MEMBERS.map(|member| (member, watch::Sender::new(None))).into(),
+            counts: Counts::default(),
+            has_latency: true,
             started: tokio::time::Instant::now(),
             last_seed: 0,
         };
@@ -85,6 +91,7 @@ impl State {
             self.held.push(proposal);
             return;
         }
+        self.counts.entries += 1;
         let outcome = self.apply(&proposal);
         // The proposer may have given up.
         _ = proposal.outcome.send(outcome);
