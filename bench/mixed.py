@@ -5,7 +5,8 @@
 
 equal      200 puts, 4 MB of messages with a consumer, 4 uploads and 4 downloads a second
 consumers  200 batches a second, and how long it takes until each of 4 consumers has them
-bulk       producers with a consumer, and uploads, each at full speed: alone, and beside 20 puts a second
+bulk       producers with a consumer, and uploads, each at full speed: alone, and beside 20 puts a second. A bare loop
+           syncs a file as often, and shows what the disk alone does to the puts
 full       both of them at once, beside 20 and beside 500 puts a second
 
 Puts have 256 bytes, batches 64 messages of 1 KiB, and objects 1 MiB. A lease of 2 s is renewed all the time. The
@@ -27,8 +28,10 @@ import os
 import pathlib
 import re
 import signal
+import statistics
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 import urllib.request
@@ -58,6 +61,8 @@ OBJECT_BYTES = 1 << 20
 OBJECT_MB = OBJECT_BYTES / 1e6
 PRODUCERS, UPLOADERS = "--clients=64", "--clients=8"
 LEASE_SECONDS = 2
+BULK_PUTS_PER_SECOND = 20
+SECTOR_BYTES = 512
 # A run waits until all servers together use less than this share of a core. JVMs that compile may never get there.
 IDLE_SHARE, IDLE_WAIT_SECONDS = 0.3, 6
 
@@ -69,6 +74,31 @@ def fetch(endpoint: str, path: str, body: object = None) -> str:
     data = None if body is None else json.dumps(body).encode()
     with urllib.request.urlopen(f"http://{endpoint}{path}", data, TIMEOUT_SECONDS) as response:
         return str(response.read().decode())
+
+
+@contextlib.contextmanager
+def bare_syncs(directory: pathlib.Path, per_second: int) -> Iterator[list[float]]:
+    """Overwrites a sector and syncs it, as a log does. Gathers how many milliseconds after its due time each ends."""
+    latencies: list[float] = []
+    is_over = threading.Event()
+
+    def sync_until_over(file: int) -> None:
+        due = time.monotonic()
+        while not is_over.wait(due - time.monotonic()):
+            os.pwrite(file, os.urandom(SECTOR_BYTES), 0)
+            os.fdatasync(file)
+            latencies.append(1000 * (time.monotonic() - due))
+            due += 1 / per_second
+
+    with tempfile.TemporaryFile(dir=directory) as file, concurrent.futures.ThreadPoolExecutor(1) as pool:
+        os.pwrite(file.fileno(), bytes(SECTOR_BYTES), 0)
+        os.fsync(file.fileno())
+        loop = pool.submit(sync_until_over, file.fileno())
+        try:
+            yield latencies
+        finally:
+            is_over.set()
+        loop.result()
 
 
 @dataclasses.dataclass(frozen=True)
@@ -192,8 +222,11 @@ def bulk(system: System) -> None:
             one, size = (messages, BATCH_MB) if title == "producers" else (new.objects("inserts", UPLOADERS), OBJECT_MB)
             new.await_idle()
             if has_puts:
-                (it,) = new.beside_puts(f"{title} beside 20 puts a second", 20, [one],
-                                        lambda it: {"MB/s": it.per_second * size})
+                with bare_syncs(new.options.directory, BULK_PUTS_PER_SECOND) as syncs:
+                    (it,) = new.beside_puts(f"{title} beside 20 puts a second", BULK_PUTS_PER_SECOND, [one],
+                                            lambda it: {"MB/s": it.per_second * size})
+                sync_p99 = statistics.quantiles(syncs, n=100, method="inclusive")[-1]
+                new.figures.add(new.name, f"{title} beside 20 puts a second", {"bare syncs' p99, ms": sync_p99})
             else:
                 (it,) = new.run(one)
                 new.figures.add(new.name, f"{title} alone", {"MB/s": it.per_second * size}, it.doubts)
