@@ -66,11 +66,13 @@ class TransactionTimeouts(KafkaTransactions):
         sender.begin_transaction()
         offset = self.send_in_vain(sender, partition)
         stable = offset
-        with topics.consumer(client, {"isolation.level": "read_committed"}) as reader:
-            while stable <= offset:
-                self.pause(client)
-                # A new session would end the transaction by itself.
-                with contextlib.suppress(kafka().KafkaException):
+        while stable <= offset:
+            # A new session would end the transaction by itself. A consumer that only asks for offsets would keep
+            # asking a leader that is gone.
+            with (contextlib.suppress(kafka().KafkaException),
+                  topics.consumer(client, {"isolation.level": "read_committed"}) as reader):
+                while stable <= offset:
+                    self.pause(client)
                     _, stable = reader.get_watermark_offsets(self.topic.at(0)[partition], WAIT_SECONDS)
 
     def commit_late(self, client: Client, sender: Any) -> None:
