@@ -120,9 +120,12 @@ class Bucket:
 
     def describe(self) -> dict[object, object]:
         """All settings and versions, with what a client can read of each without a customer's key."""
+        # The expiration follows from the rules, and release 0.4 does not send it.
+        left_out = ("x-amz-request-id", "x-amz-expiration")
+
         def shown(response: Response) -> object:
             headers = {name: value for name, value in response.headers.items()
-                       if name.startswith(("x-amz-", "etag", "last-")) and name != "x-amz-request-id"}
+                       if name.startswith(("x-amz-", "etag", "last-")) and name not in left_out}
             return (headers, hashlib.md5(response.body).hexdigest()) if response.status == 200 else response.status
 
         settings = ("versioning", "lifecycle", "tagging", "encryption", "object-lock", "policy", "publicAccessBlock")
