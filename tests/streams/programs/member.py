@@ -29,7 +29,9 @@ def main() -> None:
                 "auto.offset.reset": "earliest"}
     if protocol == "classic":
         settings["partition.assignment.strategy"] = "range"
-    settings.update(word.split("=") for word in os.environ["KAFKA_SETTINGS"].split())
+    for word in os.environ["KAFKA_SETTINGS"].split():
+        name, value = word.split("=")
+        settings[name] = value
     consumer = Consumer(settings)
     consumer.subscribe([TOPIC], on_assign=reporting("assigned"), on_revoke=reporting("revoked"),
                        on_lost=reporting("lost"))
