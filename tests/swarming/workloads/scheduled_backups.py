@@ -28,6 +28,8 @@ class ScheduledBackups(Workload):
         return [self.observe]
 
     def newest(self, client: Client) -> object:
+        # A member tells the status as far as it knows, also without a majority or with a disk that hangs.
+        expect(client.node in self.world.balancer.ready, f"{client.node} is not ready")
         ended = self.world.admin.attempt("backup", "status", at=client.node, seconds=5)
         expect(bool(ended.stdout), ended.stderr)
         return json.loads(ended.stdout).get("backup")
