@@ -6,7 +6,7 @@ from tests.harness.checks import Fatal
 
 
 class Promise(enum.Enum):
-    """What the README promises."""
+    """What docs/reference/promises.md promises."""
 
     HISTORY = "history"
     REPLICAS = "replicas"

@@ -127,6 +127,10 @@ def build(place: pathlib.Path, summary: str, pages: set[str]) -> list[str]:
 
 def publish(target: str, files: set[str], site: pathlib.Path) -> bool:
     """Copies a file into the site, or a folder with a list of its files. Returns whether the repository has it."""
+    if target == built_name(SUMMARY):
+        # mdbook builds no page from the summary, but has the same list in a file of its own.
+        (site / target).write_text('<!DOCTYPE html><meta http-equiv="refresh" content="0; url=../toc.html">')
+        return (site / "toc.html").exists()
     if target in files:
         copy(target, site)
         return True

@@ -1,4 +1,4 @@
-"""Runs the README's tour as it is written, in a network and a process namespace of its own.
+"""Runs docs/guides/tour.md as it is written, in a network and a process namespace of its own.
 
 Every command must succeed and print the lines that follow it, and nothing may listen beyond loopback.
 """
@@ -16,6 +16,7 @@ from tests.harness.paths import ROOT
 
 pytestmark = pytest.mark.never_repeated
 
+TOUR = ROOT / "docs" / "guides" / "tour.md"
 # Ends the output of a command, and is followed by its exit code.
 MARK = "end of command: "
 
@@ -38,7 +39,8 @@ await 'Synod continues: 5 nodes'"""
 
 def commands() -> list[tuple[str, list[str]]]:
     """The commands of the tour, each with the lines that it prints. Open quotes and backslashes continue one."""
-    tour = (ROOT / "README.md").read_text().split("## Two-minute tour")[1].split("\n## ")[0]
+    # What comes before shows the output of `synod dev`.
+    tour = TOUR.read_text().split("## Keys and locks")[1]
     found: list[tuple[str, list[str]]] = []
     for block in re.findall(r"```\n(.*?)```", tour, re.DOTALL):
         for line in block.splitlines():
@@ -58,6 +60,13 @@ def script(tour: list[tuple[str, list[str]]]) -> str:
             command = RESTART.format(command=shlex.join(["target/debug/synod", *shlex.split(command, True)[3:]]))
         lines.append(f"{command}\nprintf '{MARK}%s\\n' $?")
     return "\n".join(lines)
+
+
+@pytest.mark.smoke
+def test_the_commit_of_the_readme_is_in_the_tour() -> None:
+    section = (ROOT / "README.md").read_text().split("## One commit")[1]
+    commit = section.split("```")[1].strip()
+    expect(commit in (command for command, _ in commands()), f"the tour does not run:\n{commit}")
 
 
 @pytest.mark.smoke
