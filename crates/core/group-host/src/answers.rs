@@ -15,7 +15,7 @@ pub(crate) type Timed<T> = (Result<T, Failure>, Timeline);
 #[derive(Debug)]
 pub(crate) struct Recipient<T> {
     sender: oneshot::Sender<Timed<T>>,
-    /// The runtime that has submitted the request, if it has threads of its own. Another kind runs only while somebody drives it.
+    /// The runtime that submitted the request, if it is multi-threaded. A current-thread runtime runs tasks only inside `block_on`.
     runtime: Option<Handle>,
 }
 

@@ -127,7 +127,7 @@ pub const TIMED_WRITES_MAX: usize = 4096;
 /// How often the core reviews its groups.
 pub const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A group that nobody reads on this node defers work if it commits so many entries between two reviews. At lower rates, a timer
+/// A group without readers on this node defers work if it commits this many entries between two reviews. At lower rates, a timer
 /// would have to end most deferrals, which costs more than they save.
 pub const DEFERRING_ENTRIES_MIN: u64 = 100;
 

@@ -1,4 +1,4 @@
-//! Whether anybody reads a group on this node. If nobody does, the group may defer the work for its commits.
+//! Tracks whether a group has readers on this node. A group without readers may defer the work for its commits.
 //!
 //! A watch, a lock or a fetch that waits reads the state after every change. So it counts without being registered.
 
@@ -22,7 +22,7 @@ impl Readership {
         self.0.load(Ordering::Relaxed) != READ && self.0.swap(READ, Ordering::Relaxed) == DEFERRING
     }
 
-    /// Begins the next interval. Returns whether the group defers in it: only if that `pays`, and nobody has read in the last one.
+    /// Begins the next interval, and returns whether the group defers in it. It does if that `pays`, and the last interval had no read.
     pub(crate) fn review(&self, pays: bool) -> bool {
         let defers = |before| pays && before != READ;
         let next = |before| Some(if defers(before) { DEFERRING } else { UNREAD });

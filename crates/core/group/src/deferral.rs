@@ -1,6 +1,6 @@
-//! Defers the work for commits that nobody waits on, so that a steady stream of writes wakes fewer threads.
+//! Defers the work for commits on stores where no request waits for them, so that a steady stream of writes wakes fewer threads.
 //!
-//! The host allows it with [`Input::Defer`](crate::Input::Defer) while nobody reads the group on its store. The store then
+//! The host allows it with [`Input::Defer`](crate::Input::Defer) while the group has no readers on its store. The store then
 //! applies the entries of other stores in batches. If it follows, it also lets its leader keep back the messages that only
 //! announce a commit: the next append has the commit index, too.
 //!

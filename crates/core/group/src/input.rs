@@ -109,7 +109,7 @@ pub enum Input {
     /// From now on, the log may keep this many more bytes for followers that catch up; at first none. The host repeats it
     /// regularly, and the log then drops what they no longer need.
     AllowCatchUp(usize),
-    /// Whether the work for commits that nobody waits on may be deferred; at first not. While it may, the host repeats this every
+    /// Allows or forbids deferring the work for commits; a new group does not defer. The host repeats a permission every
     /// second. All members must know [`GroupMessage::DeferCommits`].
     Defer(bool),
     /// Answers [`SnapshotEffect::Open`](crate::SnapshotEffect::Open): the host holds a view of the

@@ -76,7 +76,7 @@ pub const SNAPSHOT_REMINDERS_MAX: u32 = 200;
 /// where the engine has to skip millions of deleted records.
 pub const SLOW_READ_NOTICES_MAX: u32 = 600;
 
-/// How long the work for a commit that nobody waits on is deferred. At 100 writes a second, most are followed by another one
+/// How long the work for a commit is deferred. At 100 writes a second, most writes are followed by another one
 /// within this time.
 pub const DEFERRAL: Duration = Duration::from_millis(20);
 
