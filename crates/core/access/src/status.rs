@@ -87,6 +87,8 @@ pub struct NodeMetrics {
     pub proposals_failed: u64,
     /// Bytes that wait to be written to the log.
     pub log_queue_bytes: u64,
+    /// The groups that defer the work for their commits, because they are busy and not read on this node.
+    pub deferring_groups: u64,
     /// The share of the time that bulk work gets beside small writes, up to 1.
     pub bulk_share: f64,
     /// For how long bulk work has waited because of small writes.

@@ -223,6 +223,11 @@ impl HostHandle {
         })
     }
 
+    fn deferring_groups(&self) -> usize {
+        let groups = self.groups().into_iter().filter_map(|group| self.shared.status.group(group));
+        groups.filter(|group| group.readership.is_deferring()).count()
+    }
+
     /// The counters of the log and the requests, with the leader changes and the state of `group`. The host knows no peers.
     #[must_use]
     pub fn metrics(&self, group: GroupId) -> NodeMetrics {
@@ -234,6 +239,7 @@ impl HostHandle {
             proposals_pending,
             proposals_failed,
             log_queue_bytes: self.shared.log.bytes() as u64,
+            deferring_groups: self.deferring_groups() as u64,
             bulk_share: self.shared.pacer.share(),
             bulk_wait_seconds: self.shared.pacer.waited().as_secs_f64(),
             log_syncs: self.shared.timings.log_syncs.histogram(),

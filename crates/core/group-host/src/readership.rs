@@ -22,6 +22,10 @@ impl Readership {
         self.0.load(Ordering::Relaxed) != READ && self.0.swap(READ, Ordering::Relaxed) == DEFERRING
     }
 
+    pub(crate) fn is_deferring(&self) -> bool {
+        self.0.load(Ordering::Relaxed) == DEFERRING
+    }
+
     /// Begins the next interval, and returns whether the group defers in it. It does if that `pays`, and the last interval had no read.
     pub(crate) fn review(&self, pays: bool) -> bool {
         let defers = |before| pays && before != READ;
@@ -41,7 +45,9 @@ mod tests {
         assert!(!readership.note_read(), "it has not deferred");
         assert!(!readership.review(true));
         assert!(readership.review(true));
+        assert!(readership.is_deferring());
         assert!(readership.note_read());
+        assert!(!readership.is_deferring());
         assert!(!readership.note_read(), "it is told once");
         assert!(!readership.review(true));
         assert!(!readership.review(false));

@@ -132,6 +132,8 @@ fn write_log(text: &mut Text, node: &Access, node_metrics: &NodeMetrics) {
     text.histogram(name, &[], &node_metrics.applies);
     let help = "Bytes that wait to be written to the log.";
     text.single("synod_log_queue_bytes", "gauge", help, node_metrics.log_queue_bytes);
+    let help = "Groups that apply commits in batches, because they are busy and not read here.";
+    text.single("synod_deferring_groups", "gauge", help, node_metrics.deferring_groups);
     let help = "Share of the time that bulk work gets beside small writes of other groups.";
     text.single("synod_bulk_share_ratio", "gauge", help, node_metrics.bulk_share);
     let help = "Time that bulk requests, flushes and merges have waited because of small writes.";
