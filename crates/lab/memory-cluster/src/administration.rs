@@ -10,7 +10,7 @@ use synod_access::{
     Administration, Backend, BackupRecord, BroadcastMessage, CallFuture, ClusterEvent,
     ClusterVersions, ComparedSlice, Context, Failure, GroupRoute, KeySpace, KeySpaceChange,
     KeySpaceExport, KeySpaceRestore, LocalGroup, MemberChange, NodeView, Overview, PinnedCluster,
-    PlacementPlan, Route, TimeChange, TimeRefusal, Transactions,
+    PlacementPlan, Refused, Route, TimeChange, TimeRefusal, Transactions,
 };
 use synod_catalog::{Copies, Service};
 use synod_consensus::{GroupId, StoreId};
@@ -79,7 +79,13 @@ impl Administration for MemoryMember {
     }
 
     fn pin_cluster(&self, skipped: Vec<&'static str>) -> CallFuture<PinnedCluster> {
-        self.with_majority(move |state| Ok(state.pin(&skipped)))
+        let store = self.store;
+        self.with_majority(move |state| {
+            if state.behind == Some(store) {
+                return Err(Failure::Refused(Refused::NoLeader));
+            }
+            Ok(state.pin(&skipped))
+        })
     }
 
     fn backup_records(&self) -> Result<Vec<BackupRecord>, Failure> {

@@ -86,6 +86,11 @@ impl MemoryCluster {
         lock(&self.state).resume();
     }
 
+    /// Lets a member lag so far that it cannot pin the cluster for a backup. It still counts as able.
+    pub fn leave_behind(&self, member: usize) {
+        lock(&self.state).behind = Some(MEMBERS[member]);
+    }
+
     /// What the members have asked of each other so far.
     #[must_use]
     pub fn counts(&self) -> Counts {

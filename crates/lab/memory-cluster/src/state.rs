@@ -23,6 +23,8 @@ pub(crate) struct State {
     pub(crate) services: Vec<&'static Service>,
     /// At most one, so that the others are a majority.
     pub(crate) paused: watch::Sender<Option<StoreId>>,
+    /// A member that can confirm no group but group 0 for a backup.
+    pub(crate) behind: Option<StoreId>,
     /// The proposals of the paused member, in order.
     held: Vec<Proposal>,
     pub(crate) offers: Vec<(StoreId, synod_access::Service, Offer)>,
@@ -50,6 +52,7 @@ impl State {
             groups: BTreeMap::new(),
             services: Vec::new(),
             paused: watch::Sender::new(None),
+            behind: None,
             held: Vec::new(),
             offers: Vec::new(),
             meta_leaders: MEMBERS.map(|member| (member, watch::Sender::new(None))).into(),

@@ -10,7 +10,8 @@
 //!    what has changed since the last point (`point.rs`, `files.rs`).
 //! 4. It announces the point in group 0, and then writes the object that lists its chunks.
 //! 5. It checks that a restore would choose this point, and records the outcome (`outcome.rs`). If the point of a cloned cluster
-//!    hides it, `fork.rs` decides which copy goes on. A runner that keeps failing for reasons of its own machine hands over to the next member.
+//!    hides it, `fork.rs` decides which copy goes on. A runner that keeps failing for reasons of its own machine, or whose replicas lag,
+//!    hands over to the next member.
 //! 6. From time to time, a second thread prunes old points and verifies the others (`maintainer.rs`).
 //!
 //! The leader of group 0 raises the findings, from the progress alone (`report.rs`).

@@ -27,6 +27,9 @@ pub(crate) const FAILURES_TO_WARN: u32 = 3;
 /// After so many failures that may be due to this machine's network or key file, another member tries.
 pub(crate) const FAILURES_TO_HAND_OVER: u32 = 4;
 
+/// How long a runner may fail to confirm its own replicas before another member tries. An election takes less.
+pub(crate) const BEHIND_TO_HAND_OVER: Duration = Duration::from_secs(10);
+
 /// How long a group may be down before points go on without it. Such points can have half a commit, so machines that fail
 /// one after another should leave none.
 pub(crate) const INCOMPLETE_AFTER: Duration = Duration::from_secs(60);

@@ -9,7 +9,7 @@ use crate::member::Member;
 use saver::Saver;
 use secrets::Secrets;
 use std::collections::BTreeMap;
-use synod_access::BackupSource;
+use synod_access::{BackupSource, PinnedCluster};
 use synod_api::synod::backup::v1::{GroupInventory, GroupRevision};
 use synod_backup::repository::{Chain, PointName, PointWriter};
 use synod_backup::{BackupError, Cluster, ClusterSettings, Manifest, Part};
@@ -59,11 +59,31 @@ impl Written {
     }
 }
 
+/// The states that a point saves.
+pub(crate) struct Pins {
+    cluster: PinnedCluster,
+    /// Keeps deleted files from being freed.
+    hold: Option<Export>,
+}
+
+impl Pins {
+    /// Whether this member could not confirm its replica of a service's own group, which every member hosts.
+    pub(crate) fn lacks_service(&self) -> bool {
+        self.cluster.services.iter().any(|service| service.state.is_err())
+    }
+}
+
 impl Attempt<'_> {
-    pub(crate) fn write(&self, chain: &mut Chain) -> Result<Written, BackupError> {
+    /// Fails if this member cannot confirm its replicas of group 0 and of the default key space.
+    pub(crate) fn pin(&self) -> Result<Pins, BackupError> {
+        let hold = self.hold_deleted_files()?;
+        let cluster = self.member.ask(self.member.backups.meta.pin_cluster(Vec::new()))?;
+        Ok(Pins { cluster, hold })
+    }
+
+    pub(crate) fn write(&self, pins: Pins, chain: &mut Chain) -> Result<Written, BackupError> {
         let meta = &self.member.backups.meta;
-        let _hold = self.hold_deleted_files()?;
-        let pinned = self.member.ask(meta.pin_cluster(Vec::new()))?;
+        let Pins { cluster: pinned, hold: _hold } = pins;
         let mut point = chain.begin(self.time_after_pinning_ms()?)?;
         point.inventories = self.takes_inventory.then(BTreeMap::new);
 

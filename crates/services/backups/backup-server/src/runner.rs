@@ -3,7 +3,8 @@
 use crate::ScheduledBackups;
 use crate::host::Worker;
 use crate::limits::{
-    FAILURES_TO_HAND_OVER, INCOMPLETE_AFTER, NICENESS, RETRY_DELAY_MS, RETRY_DELAY_MS_MAX,
+    BEHIND_TO_HAND_OVER, FAILURES_TO_HAND_OVER, INCOMPLETE_AFTER, NICENESS, RETRY_DELAY_MS,
+    RETRY_DELAY_MS_MAX,
 };
 use crate::maintainer::Maintainer;
 use crate::member::{Member, replaced};
@@ -98,6 +99,8 @@ struct Runner<'a> {
     last_members: Option<Vec<u64>>,
     /// Since when a part of the cluster cannot be read.
     unreadable_since: Option<Instant>,
+    /// Since when this member cannot confirm its own replicas, for example because its link is too slow for it to catch up.
+    behind_since: Option<Instant>,
 }
 
 impl<'a> Runner<'a> {
@@ -110,6 +113,7 @@ impl<'a> Runner<'a> {
             local_failures: 0,
             last_members: None,
             unreadable_since: None,
+            behind_since: None,
         }
     }
 
@@ -191,7 +195,15 @@ impl<'a> Runner<'a> {
             earlier_members: &records.progress.members,
             last_members: self.last_members.as_deref(),
         };
-        let written = attempt.write(&mut target.chain)?;
+        let began = Instant::now();
+        let pins = attempt.pin();
+        let is_behind = match &pins {
+            // A service's group may be down on all members. Then an incomplete point comes before the hand-over.
+            Ok(pins) => pins.lacks_service() && attempt.may_be_incomplete,
+            Err(_) => true,
+        };
+        self.behind_since = is_behind.then(|| self.behind_since.unwrap_or(began));
+        let written = attempt.write(pins?, &mut target.chain)?;
         target.chain.confirm_newest(written.name)?;
         self.last_members = Some(written.members.clone());
         Ok(written)
@@ -219,10 +231,16 @@ impl<'a> Runner<'a> {
         }
     }
 
+    fn should_hand_over(&self) -> bool {
+        let is_behind = self.behind_since.is_some_and(|it| it.elapsed() >= BEHIND_TO_HAND_OVER);
+        let keeps_failing = self.local_failures >= FAILURES_TO_HAND_OVER;
+        // Pruning may be what frees a full store.
+        is_behind || (keeps_failing && !self.maintainer.is_in_first_run())
+    }
+
     /// The member that should try instead of this one: the next able one by id, so that each gets its turn.
     fn choose_successor(&self) -> Result<Option<u64>, BackupError> {
-        // Pruning may be what frees a full store.
-        if self.local_failures < FAILURES_TO_HAND_OVER || self.maintainer.is_in_first_run() {
+        if !self.should_hand_over() {
             return Ok(None);
         }
         let own = self.member.tenure.member;

@@ -227,6 +227,20 @@ async fn a_runner_that_cannot_reach_a_new_store_hands_over_to_the_next_member() 
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_runner_that_lags_hands_over_to_the_next_member() {
+    let cluster = Cluster::start(schedule(HOUR, DAY)).await;
+    cluster.memory.leave_behind(0);
+    cluster.put_key("while the runner lags").await;
+    cluster.step_time(HOUR).await;
+    assert_eq!(cluster.runner(), ("n1".to_owned(), 1), "it may only wait for an election");
+
+    eventually("there is a second point", async || cluster.points().len() == 2).await;
+    sleep(ROUND).await;
+    assert_eq!(cluster.runner(), ("n2".to_owned(), 2));
+    cluster.assert_restorable();
+}
+
+#[tokio::test(start_paused = true)]
 async fn only_the_current_leader_reports_late_backups() {
     let cluster = Cluster::start(schedule(YEAR, YEAR)).await;
     assert!(cluster.reporting_late().is_empty());
