@@ -57,6 +57,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg_attr(not(target_os = "linux"), ignore = "needs a second loopback address")]
     fn every_address_of_a_host_accepts_connections_on_one_port() {
         let addresses = ["127.0.0.2:0", "127.0.0.1:0", "127.0.0.1:0"].map(address).to_vec();
         let (listeners, port) = listen_on(addresses, TcpListener::bind).unwrap();

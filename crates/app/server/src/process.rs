@@ -90,6 +90,7 @@ mod tests {
     }
 
     #[tokio::test]
+    #[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
     async fn a_node_has_the_threads_that_it_needs() {
         /// The length at which Linux truncates the name of a thread, in bytes.
         const NAME_BYTES: usize = 15;

@@ -193,9 +193,9 @@ impl ProtocolFlags {
         let listened =
             self.listen_s3_urls.iter().filter_map(|it| HostPort::parse("", it.trim()).ok());
         let hosts = node.urls.iter().cloned().chain(listened).map(|url| url.host);
-        let machine = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
+        let machine = rustix::system::uname().nodename().to_string_lossy().into_owned();
         let own_names: Vec<_> =
-            hosts.chain([node.name, machine.trim()].map(str::to_owned)).collect();
+            hosts.chain([node.name, machine.as_str()].map(str::to_owned)).collect();
         S3::new(self.s3_domains.clone(), &own_names)
     }
 }

@@ -5,8 +5,17 @@ use std::fs::read_to_string;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs, UdpSocket};
 use synod_cli::problem::Problem;
 
-/// The machine's only IPv4 address, or the only one on the interface of its default route.
+/// Reserved for documentation (RFC 5737), so only the default route leads to it.
+const BEHIND_DEFAULT_ROUTE: &str = "192.0.2.1:9";
+
+/// The machine's only IPv4 address, or the only one on the interface of its default route. Without Linux's tables, the source
+/// address of that route.
 pub(crate) fn own() -> Result<String, Problem> {
+    if !cfg!(target_os = "linux")
+        && let Some(address) = towards(BEHIND_DEFAULT_ROUTE)
+    {
+        return Ok(address);
+    }
     let read = |file| read_to_string(file).unwrap_or_default();
     let all = local_addresses(&read("/proc/net/fib_trie"));
     let routes = read("/proc/net/route");

@@ -1,9 +1,11 @@
-//! What Linux tells about the memory of the machine and of this process.
+//! What the operating system tells about the memory of the machine and of this process.
 
 use std::fs::read_to_string;
 use std::path::Path;
+use std::process::Command;
+use std::sync::LazyLock;
 
-/// What this process has resident.
+/// What this process has resident. Only Linux tells.
 #[must_use]
 pub fn resident_bytes() -> Option<u64> {
     field_bytes("/proc/self/status", "VmRSS:")
@@ -16,7 +18,14 @@ pub fn memory_limit_bytes() -> Option<u64> {
 }
 
 pub(crate) fn machine_bytes() -> Option<u64> {
-    field_bytes("/proc/meminfo", "MemTotal:")
+    static OF_MAC: LazyLock<Option<u64>> = LazyLock::new(|| sysctl("hw.memsize"));
+    if cfg!(target_os = "macos") { *OF_MAC } else { field_bytes("/proc/meminfo", "MemTotal:") }
+}
+
+/// Runs the program, because the system call would need `unsafe`.
+fn sysctl(name: &str) -> Option<u64> {
+    let output = Command::new("/usr/sbin/sysctl").args(["-n", name]).output().ok()?;
+    String::from_utf8(output.stdout).ok()?.trim().parse().ok()
 }
 
 pub(crate) fn cgroup_bytes() -> Option<u64> {

@@ -289,6 +289,7 @@ mod tests {
 
     /// The null device cannot be synced, so the error shows that the operating system was asked.
     #[test]
+    #[cfg_attr(not(target_os = "linux"), ignore = "the error is Linux's")]
     fn a_sync_reaches_the_operating_system() {
         let file = RealFile { file: File::open("/dev/null").unwrap() };
         assert_eq!(file.sync_data().unwrap_err().kind(), io::ErrorKind::InvalidInput);

@@ -14,16 +14,13 @@ use synod_zookeeper_rules::Hub;
 use synod_zookeeper_rules::monitor::{Host, Member, Process, Reply, Server, TraceMask};
 
 pub(crate) fn process(port: Option<u16>, secure_port: Option<u16>, data: String) -> Process {
-    let of_kernel = |name: &str, default: &str| {
-        let text = fs::read_to_string(format!("/proc/sys/kernel/{name}"));
-        text.map_or_else(|_| default.to_owned(), |text| text.trim().to_owned())
-    };
+    let system = rustix::system::uname();
     Process {
         port,
         secure_port,
         data_directory: data,
-        host_name: of_kernel("hostname", "localhost"),
-        os_version: of_kernel("osrelease", "<NA>"),
+        host_name: system.nodename().to_string_lossy().into_owned(),
+        os_version: system.release().to_string_lossy().into_owned(),
         trace_mask: TraceMask::default(),
     }
 }

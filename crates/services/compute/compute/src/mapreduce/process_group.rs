@@ -1,27 +1,18 @@
 //! A child process and everything that it starts.
 
 use std::io;
-use std::os::fd::OwnedFd;
 use std::process::ExitStatus;
 
-use rustix::process::{Pid, PidfdFlags, Signal, kill_process_group, pidfd_open};
-use tokio::io::unix::AsyncFd;
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process_group, waitid};
 use tokio::process::Child;
-
-#[expect(
-    deprecated,
-    reason = "its replacement is unsafe, but an OwnedFd never changes its descriptor"
-)]
-fn watch(end: OwnedFd) -> io::Result<AsyncFd<OwnedFd>> {
-    AsyncFd::new(end)
-}
+use tokio::signal::unix::{self, SignalKind};
 
 /// A child process that leads a process group, which is killed when the child ends.
 pub(super) struct GroupChild {
     child: Child,
     group: Pid,
-    /// Readable once the child has ended, whether or not its status was read.
-    end: AsyncFd<OwnedFd>,
+    /// Arrives when any child of this process ends.
+    child_signal: unix::Signal,
     ended: bool,
     reaped: bool,
 }
@@ -30,19 +21,28 @@ impl GroupChild {
     pub(super) fn new(child: Child) -> io::Result<Self> {
         let number = child.id().expect("nobody has waited for it yet");
         let group = Pid::from_raw(number.cast_signed()).expect("a child's id is not zero");
-        let end = watch(pidfd_open(group, PidfdFlags::NONBLOCK)?)?;
-        Ok(Self { child, group, end, ended: false, reaped: false })
+        let child_signal = unix::signal(SignalKind::child())?;
+        Ok(Self { child, group, child_signal, ended: false, reaped: false })
     }
 
     /// Waits until the child has ended, and kills the rest of its process group. That is safe only
     /// until the child is reaped, because its process id can then be reused.
     pub(super) async fn wait_end(&mut self) -> io::Result<()> {
         if !self.ended {
-            let _ready = self.end.readable().await?;
+            while !self.is_zombie()? {
+                let arrived = self.child_signal.recv().await;
+                arrived.ok_or_else(|| io::Error::other("the runtime is stopping"))?;
+            }
             self.ended = true;
             self.kill_group();
         }
         Ok(())
+    }
+
+    /// Whether the child has ended. Does not reap it.
+    fn is_zombie(&self) -> io::Result<bool> {
+        let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
+        Ok(waitid(WaitId::Pid(self.group), options)?.is_some())
     }
 
     pub(super) async fn reap(&mut self) -> io::Result<ExitStatus> {
