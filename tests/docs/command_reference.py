@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
-"""Writes docs/reference/commands/ from the help of a binary, and lists the pages in docs/SUMMARY.md."""
+"""Writes docs/reference/commands/ from the help of a binary, and lists the pages in docs/SUMMARY.md.
+
+A page may end with hand-written notes, which begin with the line `NOTES_MARKER`. They are kept as they are.
+"""
 
 import argparse
 import pathlib
@@ -11,6 +14,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 PAGES = ROOT / "docs" / "reference" / "commands"
 SUMMARY = ROOT / "docs" / "SUMMARY.md"
 BEGIN, END = "<!-- begin of the generated list of commands -->", "<!-- end of the generated list of commands -->"
+NOTES_MARKER = "<!-- The rest of this page is written by hand. You can edit it: the generator keeps it. -->"
 
 
 def generate(synod: str) -> dict[pathlib.Path, str]:
@@ -18,9 +22,16 @@ def generate(synod: str) -> dict[pathlib.Path, str]:
     with tempfile.TemporaryDirectory() as directory:
         subprocess.run([synod, "manual", "--markdown", directory], check=True)
         files = {PAGES / page.name: page.read_text() for page in pathlib.Path(directory).iterdir()}
+    files = {page: with_notes(text, page.read_text() if page.exists() else "") for page, text in files.items()}
     if SUMMARY.exists():
         files[SUMMARY] = with_list(SUMMARY.read_text(), files[PAGES / "README.md"])
     return files
+
+
+def with_notes(generated: str, current: str) -> str:
+    """Appends the hand-written notes of the current page, if it has any, to the generated text."""
+    _, marker, notes = current.partition(NOTES_MARKER)
+    return f"{generated}\n{marker}{notes}" if marker else generated
 
 
 def with_list(summary: str, index: str) -> str:
