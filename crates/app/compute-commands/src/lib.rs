@@ -25,7 +25,7 @@ use synod_cli::{CommandFuture, Global};
 /// The commands of the compute engine.
 #[derive(Subcommand, Clone, Debug)]
 pub enum Command {
-    /// Query files with SQL on all nodes (needs the package synod-compute)
+    /// Query files, keys, topics and items with SQL (needs the package synod-compute)
     #[command(after_help = sql::HELP)]
     Sql(sql::Sql),
     /// Run map and reduce commands over files on all nodes (needs the package synod-compute)

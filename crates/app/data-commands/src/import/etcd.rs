@@ -28,8 +28,8 @@ use tonic::Status;
 
 /// Notes for the help of `synod import etcd`.
 pub(super) const HELP: &str = "\
-Kept:      the newest value of each key, the leases, and which key is attached to which lease
-Not kept:  revisions, versions, history, users and roles (`synod backup restore` keeps them)
+It keeps the newest value of each key, the leases, and which key is attached to which lease. It
+leaves out revisions, versions, history, users and roles; `synod backup restore` keeps those.
 
 Clients that remember a revision must read again. Each lease starts with its whole time to live.
 Writes with an unknown outcome are retried, so nothing else should write to the cluster meanwhile.

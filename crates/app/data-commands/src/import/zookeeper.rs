@@ -21,10 +21,11 @@ use tokio::sync::oneshot;
 
 /// Notes for the help of `synod import zookeeper`.
 pub(super) const HELP: &str = "\
-Kept:      data, ACLs, versions, times, and the numbers of sequential znodes
-Not kept:  ephemeral znodes, whose clients create them again; containers and times to live, which
-           become ordinary znodes, because ZooKeeper does not tell clients what they are;
-           zxids, which become revisions of the cluster
+It keeps data, ACLs, versions, times, and the numbers of sequential znodes.
+
+It leaves out ephemeral znodes, whose clients create them again. Containers and znodes with a time
+to live become ordinary znodes, because ZooKeeper does not tell clients what they are. Zxids become
+revisions of the cluster.
 
 The command reads the whole tree before it writes, and names what will not work afterwards: ACLs
 with `sasl`, znodes above the limit for requests, quotas, and zxids that go back. --dry-run stops

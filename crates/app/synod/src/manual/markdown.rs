@@ -6,8 +6,7 @@ use clap::{Arg, Command};
 use std::path::Path;
 use std::{fs, io};
 
-const NOTICE: &str =
-    "<!-- Generated from the help by tests/docs/command_reference.py. Do not edit. -->\n\n";
+const NOTICE: &str = "<!-- Generated from the help by tests/docs/command_reference.py. Edit only the notes at the end. -->\n\n";
 
 const COMMON: &str = "The [common options](../cli.md#common-options) apply as well.\n\n";
 
