@@ -8,17 +8,26 @@ from tests.swarming.workloads import keys
 NAME, PORT = "team", 24001
 
 
+def delete_key_space(client: Client, name: str) -> None:
+    if any(space["name"] == name for space in client.cluster.read("keyspace", "list")):
+        client.cluster.run("keyspace", "delete", name)
+
+
+def create_key_space(client: Client, name: str, port: int) -> User:
+    """Replaces one of that name. Returns its root, if it needs a login."""
+    delete_key_space(client, name)
+    password = client.cluster.read("keyspace", "create", name, f"--port={port}").get("root_password")
+    return ("root", password) if password else None
+
+
 class KeySpace(keys.Keys):
     user: User = None
 
     def prepare(self, client: Client) -> None:
-        self.delete(client)
-        password = client.cluster.read("keyspace", "create", NAME, f"--port={PORT}").get("root_password")
-        self.user = ("root", password) if password else None
+        self.user = create_key_space(client, NAME, PORT)
 
     def etcd(self, client: Client) -> Etcd:
         return client.etcd(PORT, self.user)
 
     def delete(self, client: Client) -> None:
-        if any(space["name"] == NAME for space in client.cluster.read("keyspace", "list")):
-            client.cluster.run("keyspace", "delete", NAME)
+        delete_key_space(client, NAME)
