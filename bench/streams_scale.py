@@ -36,7 +36,7 @@ from tests.streams.wire import create_topic, leader
 CASES = ("3:2:100:64", "1:2:100:64", "1:20:100:64", "1:2:1000:64", "1:2:10000:64", "1:2:100:8", "1:2:1000:8",
          "1:2:10000:8")
 TOPIC = "scale"
-# The goal for freeing a topic's space.
+# How long it waits for the space of a deleted topic.
 FREEING_SECONDS = 600
 
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Times two release builds, without and with the compute engine, each in an empty build directory.
 
-CPU time is that of Cargo and all that it starts. The goal is a ratio of at most 2. On two cores, this takes an hour.
+CPU time is that of Cargo and all that it starts. On two cores, this takes an hour.
 """
 
 import argparse

@@ -5,7 +5,7 @@ Three nodes of this machine hold the text, and share its cores with GNU sort, wh
 the whole text. CPU time is that of the nodes and the commands together.
 
 Systems take turns. Prints every run, then a table: the median of all rounds, and in brackets the lowest and the
-highest. The goal is a ratio of seconds of at most 1.25.
+highest.
 """
 
 import argparse
