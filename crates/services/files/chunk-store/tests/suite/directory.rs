@@ -1,9 +1,8 @@
 //! The store on the real file system, with the on-disk engine.
 
-use crate::support::{PAGE, assert_holds, chunk, name, read_whole, segment_path, store_all};
+use crate::support::{assert_holds, chunk, name, read_whole, segment_path, store_all};
 use std::fs;
 use std::ops::Bound;
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Barrier;
 use synod_chunk_store::{Chunk, ChunkStore, ReadError};
@@ -32,6 +31,9 @@ fn a_store_that_was_not_closed_has_its_synced_chunks() {
 #[cfg(target_os = "linux")]
 #[test]
 fn freeing_returns_the_space_to_the_file_system() {
+    use crate::support::PAGE;
+    use std::os::unix::fs::MetadataExt;
+
     let directory = tempfile::tempdir().unwrap();
     let mut store = ChunkStore::open_directory(directory.path()).unwrap();
     let chunks = [chunk(1, 10), chunk(2, 1 << 20), chunk(3, 10), chunk(4, 1 << 20)];
