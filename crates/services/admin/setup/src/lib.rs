@@ -14,6 +14,7 @@
 //! `tests/builtin_ca.rs` covers the rules and the files. `tests/cluster/test_setup.py` of the system tests runs real nodes.
 
 mod authority;
+mod checksum;
 mod cluster_record;
 mod error;
 mod file;

@@ -1,5 +1,6 @@
 //! The directory `pki/` of a member: its mirror of the CAs, and its certificates.
 
+use crate::checksum::{self, Checksum, with_checksum};
 use crate::limits::{BACKDATE_SECONDS, RENEWAL_AGE_SECONDS};
 use crate::records::encode;
 use crate::{Authority, ClusterRecord, Error, NodeKey, PRIVATE, replace_file};
@@ -123,14 +124,17 @@ impl Pki {
     /// It cannot be read.
     pub fn mirror(&self) -> Result<Option<ClusterRecord>, Error> {
         let path = self.0.join(MIRROR_FILE);
-        let read = match fs::read(&path) {
+        let read = match fs::read_to_string(&path) {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
             Err(error) => Err(error.to_string()),
-            Ok(bytes) => ClusterRecord::decode(&bytes).map_err(|error| error.to_string()),
+            Ok(text) if checksum::verify(&text) == Checksum::Differs => {
+                Err("it is damaged: its checksum differs".to_owned())
+            }
+            Ok(text) => ClusterRecord::decode(text.as_bytes()).map_err(|error| error.to_string()),
         };
         read.map(Some).map_err(|why| {
             let path = path.display();
-            Error::Refused(format!("cannot read {path}: {why}. Every member has the same file"))
+            Error::Refused(format!("cannot read {path}: {why}. Every member has the same file, so copy that of another one"))
         })
     }
 
@@ -139,7 +143,7 @@ impl Pki {
     /// # Errors
     /// It cannot be written.
     pub fn save_mirror(&self, record: &ClusterRecord) -> Result<(), Error> {
-        replace_file(&self.0.join(MIRROR_FILE), &encode(record), PRIVATE).map(drop)
+        replace_file(&self.0.join(MIRROR_FILE), &with_checksum(&encode(record)), PRIVATE).map(drop)
     }
 
     /// Brings all files up to date. Returns how many certificates it has signed.
@@ -170,17 +174,22 @@ impl Pki {
         }
         let key = NodeKey::generate()?;
         let certificate = issuer.sign(key.public(), &wanted.hosts, now.seconds)?;
-        self.save_identity(issuer.port, &format!("{}\n{certificate}", encode(&wanted)), &key)?;
+        let text = format!("{}\n{certificate}{}", encode(&wanted), key.0.serialize_pem());
+        replace_file(&self.identity(issuer.port).certificate, &with_checksum(&text), PRIVATE)?;
         info!(port = issuer.port.name(), "signed a new certificate with the built-in CA");
         Ok(true)
     }
 
+    /// `None` unless the whole file is known to be intact.
     fn header(&self, port: Port) -> Option<Header> {
         let text = fs::read_to_string(self.identity(port).certificate).ok()?;
+        if checksum::verify(&text) != Checksum::Matches {
+            return None;
+        }
         serde_json::from_str(text.lines().next()?).ok()
     }
 
-    /// Stores the certificate of a port with its key.
+    /// Stores the first certificate of a new member with its key. The member replaces it as soon as it can sign.
     ///
     /// # Errors
     /// The file cannot be written.

@@ -96,3 +96,56 @@ fn certificates_are_renewed_when_they_are_old_early_or_for_other_hosts() {
     let certificate = Certificate::from(pem::certificates(&file).unwrap()[0].to_vec());
     assert_eq!(certificate.hosts(), ["10.0.0.2"], "a host outside of the constraints is left out");
 }
+
+/// A directory with all files, and a function that refreshes them and returns how many certificates it has signed.
+fn filled_pki(directory: &std::path::Path) -> (Pki, impl Fn() -> u64) {
+    let (pki, record) = (Pki::of(directory), record());
+    fs::create_dir(pki.path()).unwrap();
+    let hosts = Hosts { clients: vec!["10.0.0.1".to_owned()], peers: vec!["peer".to_owned()] };
+    let refreshed = pki.clone();
+    let now = Moment { seconds: NOW, stepped_seconds: 0 };
+    let refresh = move || refreshed.refresh(&record, &hosts, now).unwrap();
+    assert_eq!(refresh(), 2);
+    (pki, refresh)
+}
+
+#[test]
+fn a_certificate_or_key_with_a_flipped_bit_is_renewed() {
+    let directory = tempfile::tempdir().unwrap();
+    let (pki, refresh) = filled_pki(directory.path());
+    let file = pki.identity(Port::Peers).certificate;
+    let intact = fs::read(&file).unwrap();
+    for place in (0..intact.len()).step_by(37) {
+        let mut damaged = intact.clone();
+        damaged[place] ^= 1;
+        fs::write(&file, damaged).unwrap();
+        assert_eq!(refresh(), 1, "byte {place}");
+    }
+    assert_eq!(refresh(), 0);
+}
+
+#[test]
+fn a_mirror_with_a_flipped_bit_never_reads_as_another_record() {
+    let directory = tempfile::tempdir().unwrap();
+    let (pki, _) = filled_pki(directory.path());
+    let record = pki.mirror().unwrap().unwrap();
+    let file = pki.path().join("cluster.json");
+    let intact = fs::read(&file).unwrap();
+    for place in 0..intact.len() {
+        let mut damaged = intact.clone();
+        damaged[place] ^= 1;
+        fs::write(&file, damaged).unwrap();
+        if let Ok(read) = pki.mirror() {
+            assert_eq!(read.as_ref(), Some(&record), "byte {place}");
+        }
+    }
+}
+
+#[test]
+fn a_mirror_of_release_4_has_no_checksum_and_is_read() {
+    let directory = tempfile::tempdir().unwrap();
+    let (pki, _) = filled_pki(directory.path());
+    let record = pki.mirror().unwrap().unwrap();
+    fs::write(pki.path().join("cluster.json"), serde_json::to_vec(&record).unwrap()).unwrap();
+    assert_eq!(pki.mirror().unwrap(), Some(record));
+}
