@@ -1,13 +1,17 @@
-"""Small plans that find faults of release 0.4. They show that the swarm's clients and checks notice real ones."""
+"""Fixed plans with release 0.4: its upgrade, and some that show that the swarm's checks notice its faults."""
 
+import itertools
 import os
+import random
 
 import pytest
 
 from tests.checkers.verdicts import Promise
 from tests.harness.cargo import FOURTH_RELEASE, release
 from tests.harness.run import Run
-from tests.swarming.plan import Episode, Plan, Shape, Step
+from tests.swarming.plan import UPGRADE, Episode, Plan, Shape, Step
+from tests.swarming.procedures.upgrade import nodes_going_back
+from tests.swarming.results import PASSED
 from tests.swarming.search import Search
 
 # Workloads, a procedure, and what they find. The groups of a backup lie further apart if some of them are busy.
@@ -19,6 +23,9 @@ FAULTS = {
 }
 # Enough that the race of a backup occurs.
 EPISODES = 8
+EVERY_KIND_OF_DATA = ("commits", "compaction", "consumer_groups", "feeds", "files", "items", "kafka_transactions",
+                      "key_space", "keys", "leases", "locks", "logins", "messages", "sagas", "scheduled_backups",
+                      "versions", "znodes")
 
 
 @pytest.mark.parametrize("fault", FAULTS)
@@ -28,3 +35,14 @@ def test_finds(run: Run, fault: str) -> None:
     plan = Plan(1, Shape(consensus=run.consensus), workloads, episodes)
     result = Search(os.path.abspath(release(FOURTH_RELEASE)), run.directory).run(plan)
     assert (result.verdict, text in result.text) == (promise.value, True), result.text
+
+
+@pytest.mark.alone
+@pytest.mark.timeout(1800)
+def test_upgrade_and_downgrade_under_load(run: Run) -> None:
+    """All nodes are upgraded, go back to release 0.4, and are upgraded again. Then the cluster version is raised."""
+    shape = Shape(consensus=run.consensus, is_secure=True)
+    seed = next(seed for seed in itertools.count() if nodes_going_back(random.Random(seed), shape.size) == shape.size)
+    plan = Plan(1, shape, EVERY_KIND_OF_DATA, (Episode((Step(UPGRADE, seed),)),))
+    result = Search(run.synod, run.directory).run(plan)
+    assert result.verdict == PASSED, result.text

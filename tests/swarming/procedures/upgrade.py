@@ -1,4 +1,4 @@
-"""The cluster has begun with release 0.4. It is upgraded node by node, in some runs with a step back."""
+"""The cluster has begun with release 0.4. It is upgraded node by node. In some runs, one node or all go back first."""
 
 import random
 import threading
@@ -7,11 +7,22 @@ from tests.swarming.parts import Procedure
 from tests.swarming.world import World
 
 
+def nodes_going_back(chance: random.Random, size: int) -> int:
+    """It is the procedure's first draw."""
+    return chance.choice((0, 1, size))
+
+
 class Upgrade(Procedure):
     def run(self, world: World, chance: random.Random, faults_over: threading.Event) -> None:
         old = world.machines.binaries[world.cluster.members[0]]
+        going_back = nodes_going_back(chance, len(world.cluster.members))
         world.restart_all(chance, world.cluster.synod)
-        if chance.random() < 0.5:
+        if going_back > 1:
+            world.await_health()
+            world.restart_all(chance, old)
+            world.await_progress()
+            world.restart_all(chance, world.cluster.synod)
+        elif going_back == 1:
             world.await_health()
             name = chance.choice(world.cluster.members)
             with world.taking_down(name, "downgrade"):
