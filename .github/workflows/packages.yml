@@ -1,4 +1,4 @@
-# Builds the packages of a tag, each architecture with its own SHA256SUMS.
+# Checks the release of a tag, and builds its packages, each architecture with its own SHA256SUMS.
 name: Packages
 
 on:
@@ -9,7 +9,21 @@ permissions:
   contents: read
 
 jobs:
+  check:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 300
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # It builds earlier releases from their commits.
+          fetch-depth: 0
+      - uses: ./.github/actions/toolchains
+      - run: sudo apt-get update && sudo apt-get install --yes etcd-client etcd-server kcat musl-tools
+      # Tests mount file systems, and create network namespaces.
+      - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" packaging/check-release --tag "$GITHUB_REF_NAME"
+
   build:
+    needs: check
     strategy:
       matrix:
         machine: [ubuntu-24.04, ubuntu-24.04-arm]

@@ -1,4 +1,4 @@
-"""Restores backups that earlier releases have written, and reads everything from the restored node.
+"""Opens the data directories and restores the backups that earlier releases have written, and reads everything.
 
     SYNOD_SAMPLES=DIRECTORY tests/run -k test_samples
 
@@ -7,7 +7,8 @@ For the Nth release, the directory has:
 - `backups/vN.tar.zst`: `backup/` is a directory of backups. From the fourth release on, it has one as `directory/`,
   the objects of a store as `bucket/`, and their `sample-recovery-key`.
 - `backups/vN.sum`: what clients read from the cluster when it was saved.
-- `vN-raft.tar.zst`: the data directory of that cluster, which ran as `synod dev`.
+- `vN-raft.tar.zst`: the data directory of that cluster, which ran as `synod dev`; `vN-paxos.tar.zst` is another one.
+- `vN-raft.sum`, `vN-paxos.sum`: what clients read from those.
 """
 
 import collections
@@ -31,6 +32,7 @@ from tests.harness.run import Run
 SAMPLES = pathlib.Path(os.environ["SYNOD_SAMPLES"]).resolve() if "SYNOD_SAMPLES" in os.environ else None
 RELEASES = sorted(int(it.stem.removeprefix("v")) for it in SAMPLES.glob("backups/v*.sum")) if SAMPLES else []
 assert RELEASES or not SAMPLES, f"{SAMPLES} has no backups/vN.sum"
+DIRECTORIES = sorted(it.stem for it in SAMPLES.glob("v*.sum")) if SAMPLES else []
 FIRST_WITH_KEY_SPACES, FIRST_WITH_STORES = 3, 4
 CASES = [(release, source) for release in RELEASES for source in ("directory", "store")
          if source == "directory" or release >= FIRST_WITH_STORES]
@@ -105,3 +107,16 @@ def test_sample_is_restored_whole(run: Run, release: int, source: str) -> None:
     assert not missing, f"the restored node lacks {missing}"
     for part in expected:
         assert restored[part] == expected[part], part
+
+
+@pytest.mark.parametrize("name", DIRECTORIES)
+def test_data_directory_opens_whole(run: Run, name: str) -> None:
+    """Its cluster has every line of the `.sum` file."""
+    assert SAMPLES
+    need("zstd", "etcdctl")
+    unpack(f"{name}.tar.zst", run.directory)
+    with original_cluster(run, next(run.directory.rglob("SYNOD-DEV")).parent) as reader:
+        lines = collections.Counter(summary.lines_of(reader, eventually(reader.everything)))
+    saved_lines = collections.Counter(summary.expected_lines((SAMPLES / f"{name}.sum").read_text()))
+    missing = list(saved_lines - lines)
+    assert not missing, f"the cluster lacks {missing}"

@@ -71,11 +71,16 @@ def test_the_commit_of_the_readme_is_in_the_tour() -> None:
 
 @pytest.mark.smoke
 def test_tour(synod: str, directory: pathlib.Path) -> None:
+    run_tour(pathlib.Path(synod), ROOT / "docs", directory)
+
+
+def run_tour(synod: pathlib.Path, docs: pathlib.Path, directory: pathlib.Path) -> None:
+    """`docs` has the folder `examples/sagas`."""
     need("etcdctl", "curl", "kcat")
     tour = commands()
     (directory / "target" / "debug").mkdir(parents=True)
     (directory / "target" / "debug" / "synod").symlink_to(synod)
-    (directory / "docs").symlink_to(ROOT / "docs")
+    (directory / "docs").symlink_to(docs)
     printed = run_script(script(tour), directory)
     results = re.findall(rf"(.*?){MARK}(\d+)\n", printed, re.DOTALL)
     expect(len(results) == len(tour), f"the tour ends early:\n{printed}")

@@ -17,6 +17,7 @@ from tests.harness.processes import output_of
 
 FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE = "910b49d", "61394d7", "cedfb914"
 FOURTH_RELEASE = "509fc4cc"
+RELEASES = (FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE, FOURTH_RELEASE)
 # The packages with code for the engine. `.ci/run` builds the same selection.
 WITH_ENGINE = ("--package=synod-compute", "--package=synod-compute-commands", "--package=synod-server",
                "--package=synod-postgres-server", "--package=synod", "--features=synod/compute")
@@ -67,6 +68,13 @@ def rust_programs(source: pathlib.Path, place: pathlib.Path, is_release: bool = 
     return place / ("release" if is_release else "debug")
 
 
+def extract_sources(commit: str, directory: pathlib.Path) -> None:
+    archive = subprocess.run(["git", "archive", commit], cwd=ROOT, stdout=subprocess.PIPE)
+    if archive.returncode != 0:
+        raise Missing(f"the history lacks {commit}: run `git fetch --unshallow`")
+    subprocess.run(["tar", "-x", "-C", directory], input=archive.stdout, check=True)
+
+
 def release(commit: str, is_optimized: bool = False) -> Release:
     """Builds a release from this repository's history, unless the directory `SYNOD_RELEASES` has `synod-COMMIT`.
 
@@ -77,13 +85,10 @@ def release(commit: str, is_optimized: bool = False) -> Release:
     settings = () if is_optimized else ("opt-level=0", "debug=false", "codegen-units=16")
     with locked(INSTALLS / f"release-{commit}"):
         if not binary.exists():
-            archive = subprocess.run(["git", "archive", commit], cwd=ROOT, stdout=subprocess.PIPE)
-            if archive.returncode != 0:
-                raise Missing(f"the history lacks {commit}: run `git fetch --unshallow`")
             binary.parent.mkdir(parents=True, exist_ok=True)
             # Beside the binary, so that the rename stays on one file system.
             with tempfile.TemporaryDirectory(dir=binary.parent) as source:
-                subprocess.run(["tar", "-x", "-C", source], input=archive.stdout, check=True)
+                extract_sources(commit, pathlib.Path(source))
                 run_outside(["cargo", "build", "--locked", "--release", "--package", "synod",
                              *(f"--config=profile.release.{it}" for it in settings)], cwd=source,
                             env=dict(os.environ, CARGO_TARGET_DIR=f"{source}/target"))
