@@ -80,3 +80,18 @@ def test_each_kind_of_file(run: Run, damage: Callable[[pathlib.Path], None]) -> 
             cluster.await_ready("n1", "n2")
             cluster.kill(*cluster.members)
             cluster.wipe(*cluster.members)
+
+
+def test_damaged_certificates_are_renewed(run: Run) -> None:
+    """A flipped bit can leave a file that loads, but that no other member and no client accepts."""
+    with run.secure_nodes(size=3, has_builtin_ca=True) as cluster:
+        cluster.set_up()
+        cluster.kill(VICTIM)
+        for name in ("peers.pem", "clients.pem"):
+            file = cluster.directory / VICTIM / "pki" / name
+            before, end, after = file.read_text().partition("\n-----END CERTIFICATE")
+            # Another digit of Base64, within the CA's signature.
+            place = before.rindex("\n") - 1
+            file.write_text(before[:place] + ("B" if before[place] == "A" else "A") + before[place + 1:] + end + after)
+        cluster.start(VICTIM)
+        eventually(lambda: cluster.run("put", "key", "value", at=VICTIM))
