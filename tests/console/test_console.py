@@ -378,7 +378,7 @@ def test_logins(run: Run) -> None:
         tab.check_commands(APP[1])
         menu = tab.page.locator("header nav a").evaluate_all("links => links.map(it => it.pathname)")
         for path in menu:
-            tab.open(path, "n4", 403 if path.endswith(("doctor", "slow", "backups")) else 200)
+            tab.open(path, "n4", 403 if path.endswith(("doctor", "history", "slow", "backups")) else 200)
             expect("secret" not in tab.text() and "root" not in tab.text(), f"{path} shows {tab.text()}")
             tab.check_commands(APP[1])
         tab.open("/console/files", "n4")
