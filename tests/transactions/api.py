@@ -84,7 +84,10 @@ def result_of(status: int, outcome_header: str | None, body: bytes) -> Any:
     if status != 200:
         outcome = Outcome.REFUSED if outcome_header == "refused" else Outcome.UNKNOWN
         raise NoResult(outcome, status, body.decode(errors="replace"))
-    return json.loads(body)
+    # A stream, such as a renewal of a lease, has a line for each message. A node that stops adds one with an error.
+    first, *others = body.splitlines()
+    assert all("error" in json.loads(it) for it in others), f"one request has several responses: {body!r}"
+    return json.loads(first)
 
 
 def outcome_of(result: Any) -> Outcome:
