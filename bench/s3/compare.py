@@ -60,7 +60,7 @@ def parse() -> argparse.Namespace:
     add("--directory", type=pathlib.Path, default=pathlib.Path(), help="for the data; it must be on a real disk")
     add("--synod", type=program, metavar="PROGRAM", help="by default, it is built")
     add("--consensus", default="raft", choices=("raft", "paxos"))
-    add("--garage", type=program, metavar="PROGRAM", help="compare with this `garage`")
+    add("--garage", type=program, metavar="PROGRAM", help="compare with this `garage`, with its defaults and with syncs")
     add("--seaweedfs", type=program, metavar="PROGRAM", help="compare with this `weed`")
     add("--clients", type=positive, default=32, help="default: %(default)s")
     add("--sizes", default="4KiB,1MiB,64MiB", metavar="SIZE[:CLIENTS],...", help="default: %(default)s")
@@ -81,8 +81,9 @@ def systems(options: argparse.Namespace, synod: str) -> dict[str, servers.Start]
     starts: dict[str, servers.Start] = {"Synod": functools.partial(servers.start_synod, synod, options.consensus)}
     versions = [(synod, "--version")]
     if options.garage:
-        starts["Garage"] = functools.partial(servers.start_garage, options.garage)
-        versions.append((options.garage, "--version"))
+        starts["Garage"] = functools.partial(servers.start_garage, options.garage, is_synced=False)
+        starts["Garage, synced"] = functools.partial(servers.start_garage, options.garage)
+        versions += [(options.garage, "--version")] * 2
     if options.seaweedfs:
         starts["SeaweedFS"] = functools.partial(servers.start_seaweedfs, options.seaweedfs)
         versions.append((options.seaweedfs, "version"))

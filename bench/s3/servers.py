@@ -150,8 +150,8 @@ def start_synod(program: str, consensus: str, cluster: Servers, flags: Sequence[
         cluster.processes.append(nodes.processes[name])
 
 
-def start_garage(program: str, cluster: Servers) -> None:
-    """Both syncs are on, so that it promises what Synod does."""
+def start_garage(program: str, cluster: Servers, is_synced: bool = True) -> None:
+    """With both syncs on, it promises what Synod does. By default, Garage has both off."""
     cluster.endpoints, peers = cluster.addresses(), cluster.addresses()
 
     def garage(node: int, *arguments: str) -> str:
@@ -163,7 +163,7 @@ def start_garage(program: str, cluster: Servers) -> None:
     for node in range(NODES):
         settings = {
             "metadata_dir": f"n{node}/metadata", "data_dir": f"n{node}/data", "db_engine": "lmdb",
-            "replication_factor": NODES, "metadata_fsync": True, "data_fsync": True,
+            "replication_factor": NODES, "metadata_fsync": is_synced, "data_fsync": is_synced,
             "rpc_secret": secret, "rpc_bind_addr": peers[node], "rpc_public_addr": peers[node],
             "s3_api.api_bind_addr": cluster.endpoints[node], "s3_api.s3_region": REGION,
         }
