@@ -42,7 +42,7 @@ pub enum Table {
     Split {
         /// Name of the table
         name: String,
-        /// Number of groups, at most one for each member [default: twice as many as now]
+        /// Number of groups, at most all table groups of the cluster [default: twice as many as now]
         #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
         groups: Option<u32>,
         /// Return at once. The moves go on without the command in any case
