@@ -30,7 +30,7 @@ def test_move(run: Run) -> None:
     """An application's key reads and writes its objects in Synod, with the changes made during the copy."""
     guide = (ROOT / "docs" / "guides" / "from-minio.md").read_text()
     [resources] = re.findall(r"```toml\n(.*?)```", guide, re.DOTALL)
-    *copy, switch = re.findall(r"```sh\n(.*?)```", guide, re.DOTALL)
+    *copy, switch, go_back = re.findall(r"```sh\n(.*?)```", guide, re.DOTALL)
     (run.directory / "resources.toml").write_text(resources)
     programs = run.directory / "bin"
     programs.mkdir()
@@ -69,3 +69,10 @@ def test_move(run: Run) -> None:
         assert labels.items() <= anonymous.headers.items()
         new.store("media/new", Content("new", KIB))
         new.request("PUT", "other").expect(403, "a bucket outside the key's rights")
+
+        new.store("media/replaced", Content("third", KIB))
+        new.delete("media/video")
+        shell(go_back)
+        old.expect_content("media/new", Content("new", KIB))
+        old.expect_content("media/replaced", Content("third", KIB))
+        old.expect_absent("media/video")
