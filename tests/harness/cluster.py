@@ -290,10 +290,11 @@ class Cluster:
     def ballast(self, name: str, free_bytes: int) -> Iterator[None]:
         """Another program takes all of a node's small disk except for so many bytes."""
         disk = pathlib.Path(f"/proc/{self.processes[name].pid}/cwd/{name}")
-        with open(disk / "ballast", "wb") as file:
+        path = disk / f"ballast-{free_bytes}"
+        with open(path, "wb") as file:
             os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(disk).free - free_bytes)
         yield
-        (disk / "ballast").unlink()
+        path.unlink()
 
     def relaunch(self, name: str) -> None:
         """Starts a node again with its last binary, and does not wait for it."""

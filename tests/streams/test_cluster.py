@@ -10,7 +10,7 @@ import urllib.request
 from collections.abc import Iterator
 from typing import Any
 
-from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect
+from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect, wait_for
 from tests.harness.cluster import CLIENT_PORT, DISK_BYTES, Cluster
 from tests.harness.run import Run
 from tests.harness.s3 import KIB, MIB
@@ -280,22 +280,35 @@ def test_one_full_disk(run: Run) -> None:
             cluster.expect_equal_replicas()
 
 
+def log_bytes(cluster: Cluster, name: str) -> int:
+    """On a small disk, which only the node's process has mounted."""
+    size = 0
+    for segment in os.scandir(f"/proc/{cluster.processes[name].pid}/cwd/{name}/log"):
+        with contextlib.suppress(FileNotFoundError):
+            size += segment.stat().st_blocks * 512
+    return size
+
+
 def test_full_disk_after_a_turnover(run: Run) -> None:
     """What a full follower lacks does not fit beside its old messages, which are deleted. It starts over."""
     with streams_nodes(run) as cluster:
         cluster.start_on_small_disks(2048 * MIB)
         create_topic(cluster.brokers(), "old")
-        fill(cluster, "old", 400 * MIB)
+        fill(cluster, "old", 700 * MIB)
         follower = next(it for it in cluster.members if cluster.broker(it) not in leaders(cluster.brokers(), "old"))
-        with cluster.ballast(follower, free_bytes=400 * MIB):
-            # It first shortens its log.
+        with contextlib.ExitStack() as ballasts:
+            # It first shortens its log, whose size depends on the timing of flushes.
+            ballasts.enter_context(cluster.ballast(follower, free_bytes=400 * MIB))
+            wait_for("the log is short", lambda: log_bytes(cluster, follower) < 100 * MIB)
+            # With the floor of 128 MiB, the new messages do not fit. Without the old ones, they leave the reserves free.
+            ballasts.enter_context(cluster.ballast(follower, free_bytes=300 * MIB))
             for _ in range(10):
                 if "replica-suspended" not in findings(cluster):
                     fill(cluster, "old", 100 * MIB)
             expect("replica-suspended" in findings(cluster), "there is no finding")
             with leader(cluster.brokers(), "old") as connection:
                 kept_from = connection.offset("old") - 1
-            fill(cluster, "old", 300 * MIB)
+            fill(cluster, "old", 200 * MIB)
             admin = library("confluent_kafka.admin").AdminClient({"bootstrap.servers": cluster.brokers()})
             first_kept = library("confluent_kafka").TopicPartition("old", 0, kept_from)
             for deletion in admin.delete_records([first_kept]).values():
