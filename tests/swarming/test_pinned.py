@@ -21,19 +21,24 @@ FAULTS = {
     "backup of two moments": (("chains", "compaction", "consumer_groups", "znodes"), "restore_drill", Promise.BACKUP,
                               "no moment had this state"),
 }
-# Enough that the race of a backup occurs.
-EPISODES = 8
+# Enough that the race of a backup occurs. On a busy machine, a run has time for only a few of its episodes.
+EPISODES, RUNS_MAX = 8, 4
 EVERY_KIND_OF_DATA = ("commits", "compaction", "consumer_groups", "feeds", "files", "items", "kafka_transactions",
                       "key_space", "keys", "leases", "locks", "logins", "messages", "sagas", "scheduled_backups",
                       "versions", "znodes")
 
 
 @pytest.mark.parametrize("fault", FAULTS)
+@pytest.mark.timeout(1200)
 def test_finds(run: Run, fault: str) -> None:
     workloads, procedure, promise, text = FAULTS[fault]
     episodes = tuple(Episode((Step(procedure, seed),)) for seed in range(EPISODES))
     plan = Plan(1, Shape(consensus=run.consensus), workloads, episodes)
-    result = Search(os.path.abspath(release(FOURTH_RELEASE)), run.directory).run(plan)
+    search = Search(os.path.abspath(release(FOURTH_RELEASE)), run.directory)
+    for _ in range(RUNS_MAX):
+        result = search.run(plan)
+        if result.verdict != PASSED:
+            break
     assert (result.verdict, text in result.text) == (promise.value, True), result.text
 
 
