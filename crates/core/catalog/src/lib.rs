@@ -62,7 +62,7 @@ pub use inherited::Inherited;
 pub use key_spaces::{KEY_SPACE_NAME_BYTES_MAX, KeySpaceRecord, KeySpaceRefusal, KeySpaces};
 pub use place::REPLICAS;
 pub use places::{CAPACITY_MAX, PlaceSettings, Places, ZONE_BYTES_MAX, set_away, set_draining};
-pub use plan::{MOVES_MAX, NoPlan, Placement, Plan};
+pub use plan::{MOVES_MAX, NoPlan, Placement, Plan, RunningPlan};
 pub use reach::Reach;
 pub use record::{Duty, GroupRecord, GroupState, Holding};
 pub use records::{GROUPS_MAX, GroupRecords, NewGroup, NoNewGroup, PutIfUnchanged, Replicas};

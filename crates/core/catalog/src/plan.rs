@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use synod_codec::{DecodeError, Reader as Fields, Writer};
 use synod_consensus::{GroupId, LogIndex, StoreId};
-use synod_mvcc::{Command, KeyRange, Range, ReadError, Reader};
+use synod_mvcc::{Command, KeyRange, Range, ReadError, Reader, Revision};
 use synod_placement::{Node, NodeId, SlotTable, ZoneId};
 
 /// The key of the plan that is being carried out.
@@ -36,6 +36,14 @@ pub struct Placement {
 /// Where groups should be that are elsewhere now.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Plan(pub BTreeMap<GroupId, Placement>);
+
+/// The plan that is being carried out. Its steps have no effect once another one has replaced it.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct RunningPlan {
+    /// Where it takes the groups.
+    pub plan: Plan,
+    begun: Revision,
+}
 
 /// Why there is no plan.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -121,16 +129,6 @@ impl GroupRecords {
 }
 
 impl Plan {
-    /// The plan that is being carried out as of `meta`, a state of group 0.
-    ///
-    /// # Errors
-    /// The record is damaged, or the state cannot be read.
-    pub fn read(meta: &Reader) -> Result<Option<Self>, ReadError> {
-        let found = meta.range(&Range::of(KeyRange::single(KEY.into())))?.keys;
-        let Some(found) = found.first() else { return Ok(None) };
-        Self::decode(found.value.clone()).map(Some).map_err(|error| damaged(found, &error))
-    }
-
     /// The command that begins to carry out this plan, and gives up another one. It has no effect if a group has changed since
     /// the plan was made.
     #[must_use]
@@ -139,54 +137,6 @@ impl Plan {
             .only_if_unchanged(GroupRecord::all(), records.revision())
             .and_put(KEY.into(), self.encode());
         change.command()
-    }
-
-    /// The last step of every plan.
-    #[must_use]
-    pub fn end() -> Command {
-        PutIfUnchanged::default().and_delete(KEY.into()).command()
-    }
-
-    /// The next step: another group begins to move, or the plan has been carried out. `None` while enough groups move. What
-    /// has become impossible is left out: a member that should get a group is gone, away or draining, or the group would have
-    /// the wrong number of copies by now.
-    #[must_use]
-    pub fn next_step(
-        &self,
-        records: &GroupRecords,
-        members: &BTreeSet<StoreId>,
-    ) -> Option<Command> {
-        let moving = records.iter().filter(|(_, record)| record.is_moving()).count();
-        if moving >= MOVES_MAX {
-            return None;
-        }
-        let is_possible = |placement: &Placement| {
-            let places = records.places();
-            placement.hosts.len() == places.copies().among(members.len())
-                && placement.hosts.iter().all(|it| members.contains(it) && places.is_open(*it))
-        };
-        let left = self.0.iter().filter(|(group, placement)| {
-            let runs = records.get(**group).is_some_and(|it| {
-                it.state == GroupState::Running
-                    && it.hosts.as_ref().is_some_and(|hosts| records.can_move(hosts, members))
-            });
-            runs && is_possible(placement) && !records.is_placed(**group, placement)
-        });
-        // A group whose last move goes on comes later.
-        let mut left = left.peekable();
-        if left.peek().is_none() {
-            return (moving == 0).then(Self::end);
-        }
-        let (group, placement) =
-            left.find(|(group, _)| records.get(**group).is_some_and(|it| !it.is_moving()))?;
-        let record = records.get(*group)?;
-        let placed = GroupRecord {
-            hosts: Some(placement.hosts.clone()),
-            leader: Some(placement.leader),
-            settled: LogIndex::ZERO,
-            ..record.clone()
-        };
-        Some(records.replace(*group, &placed))
     }
 
     fn encode(&self) -> Bytes {
@@ -211,6 +161,72 @@ impl Plan {
             Ok((group, Placement { hosts: read_stores(&mut fields)?, leader }))
         });
         placements.collect::<Result<_, _>>().map(Self)
+    }
+}
+
+impl RunningPlan {
+    /// The plan that is being carried out as of `meta`, a state of group 0.
+    ///
+    /// # Errors
+    /// The record is damaged, or the state cannot be read.
+    pub fn read(meta: &Reader) -> Result<Option<Self>, ReadError> {
+        let found = meta.range(&Range::of(KeyRange::single(KEY.into())))?.keys;
+        let Some(found) = found.first() else { return Ok(None) };
+        let plan = Plan::decode(found.value.clone()).map_err(|error| damaged(found, &error))?;
+        Ok(Some(Self { plan, begun: found.mod_revision }))
+    }
+
+    /// Its last step.
+    #[must_use]
+    pub fn end(&self) -> Command {
+        self.unless_replaced(PutIfUnchanged::default().and_delete(KEY.into()))
+    }
+
+    /// The next step: another group begins to move, or the plan has been carried out. `None` while enough groups move. What
+    /// has become impossible is left out: a member that should get a group is gone, away or draining, or the group would have
+    /// the wrong number of copies by now.
+    #[must_use]
+    pub fn next_step(
+        &self,
+        records: &GroupRecords,
+        members: &BTreeSet<StoreId>,
+    ) -> Option<Command> {
+        let moving = records.iter().filter(|(_, record)| record.is_moving()).count();
+        if moving >= MOVES_MAX {
+            return None;
+        }
+        let is_possible = |placement: &Placement| {
+            let places = records.places();
+            placement.hosts.len() == places.copies().among(members.len())
+                && placement.hosts.iter().all(|it| members.contains(it) && places.is_open(*it))
+        };
+        let left = self.plan.0.iter().filter(|(group, placement)| {
+            let runs = records.get(**group).is_some_and(|it| {
+                it.state == GroupState::Running
+                    && it.hosts.as_ref().is_some_and(|hosts| records.can_move(hosts, members))
+            });
+            runs && is_possible(placement) && !records.is_placed(**group, placement)
+        });
+        // A group whose last move goes on comes later.
+        let mut left = left.peekable();
+        if left.peek().is_none() {
+            return (moving == 0).then(|| self.end());
+        }
+        let (group, placement) =
+            left.find(|(group, _)| records.get(**group).is_some_and(|it| !it.is_moving()))?;
+        let record = records.get(*group)?;
+        let placed = GroupRecord {
+            hosts: Some(placement.hosts.clone()),
+            leader: Some(placement.leader),
+            settled: LogIndex::ZERO,
+            ..record.clone()
+        };
+        Some(self.unless_replaced(records.replacement(*group, &placed)))
+    }
+
+    /// An operator may begin another plan while a step is on its way. That plan does not count on the step.
+    fn unless_replaced(&self, step: PutIfUnchanged) -> Command {
+        step.only_if_kept(KEY.into(), self.begun).command()
     }
 }
 

@@ -74,6 +74,12 @@ impl PutIfUnchanged {
         self
     }
 
+    /// Without effect if a key was written again, or deleted, after the revision that wrote it.
+    pub(crate) fn only_if_kept(mut self, key: Bytes, written: Revision) -> Self {
+        self.kept.push((key, written));
+        self
+    }
+
     /// Writes this record, too.
     #[must_use]
     pub fn and_put(mut self, key: Bytes, value: Bytes) -> Self {
@@ -266,8 +272,7 @@ impl GroupRecords {
     pub(crate) fn replacement(&self, group: GroupId, record: &GroupRecord) -> PutIfUnchanged {
         let (_, written) = self.groups[&group];
         let key = GroupRecord::key(group);
-        let change = PutIfUnchanged { kept: vec![(key.clone(), written)], ..Default::default() };
-        change.and_put(key, record.encode())
+        PutIfUnchanged::default().only_if_kept(key.clone(), written).and_put(key, record.encode())
     }
 
     /// The command that deletes a group, or gives up one that is being founded; `None` if there is no such group.

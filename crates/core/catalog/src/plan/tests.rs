@@ -35,13 +35,19 @@ fn counts(records: &GroupRecords, members: &BTreeSet<StoreId>) -> Vec<(usize, us
     members.iter().map(count).collect()
 }
 
+fn begin(meta: &mut Meta, members: &BTreeSet<StoreId>) -> RunningPlan {
+    let before = records(meta);
+    assert!(meta.apply(&before.plan(members).unwrap().begin(&before)));
+    RunningPlan::read(&meta.reader()).unwrap().unwrap()
+}
+
 /// Carries out the stored plan. Groups reach their hosts at once. Returns how many moved at a time.
 fn carry_out(meta: &mut Meta, members: &BTreeSet<StoreId>) -> usize {
     let mut most = 0;
-    while let Some(plan) = Plan::read(&meta.reader()).unwrap() {
+    while let Some(plan) = RunningPlan::read(&meta.reader()).unwrap() {
         while let Some(step) = plan.next_step(&records(meta), members) {
             assert!(meta.apply(&step));
-            if Plan::read(&meta.reader()).unwrap().is_none() {
+            if RunningPlan::read(&meta.reader()).unwrap().is_none() {
                 return most;
             }
         }
@@ -206,11 +212,25 @@ fn a_plan_for_another_number_of_copies_is_given_up() {
         let mut meta = Meta::new();
         assert!(meta.apply(&old.command()));
         create(&mut meta, 4, &members(5));
-        let plan = records(&meta).plan(&members(8)).unwrap();
-        assert_ne!(plan.next_step(&records(&meta), &members(8)), Some(Plan::end()));
+        let plan = begin(&mut meta, &members(8));
+        assert_ne!(plan.next_step(&records(&meta), &members(8)), Some(plan.end()));
         assert!(meta.apply(&new.command()));
-        assert_eq!(plan.next_step(&records(&meta), &members(8)), Some(Plan::end()));
+        assert_eq!(plan.next_step(&records(&meta), &members(8)), Some(plan.end()));
     }
+}
+
+#[test]
+fn late_steps_of_a_replaced_plan_have_no_effect() {
+    let mut meta = Meta::new();
+    create(&mut meta, 8, &members(3));
+    let replaced = begin(&mut meta, &members(5));
+    let late_move = replaced.next_step(&records(&meta), &members(5)).unwrap();
+    let current = begin(&mut meta, &members(4));
+    assert!(!meta.apply(&late_move));
+    assert!(!meta.apply(&replaced.end()));
+    assert_eq!(RunningPlan::read(&meta.reader()).unwrap(), Some(current));
+    carry_out(&mut meta, &members(4));
+    assert_eq!(counts(&records(&meta), &members(4)), [(6, 2); 4]);
 }
 
 proptest! {

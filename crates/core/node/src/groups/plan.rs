@@ -8,8 +8,8 @@ use synod_access::{
     Backend, Context, Failure, KeySpaceMove, MemberShare, PlacementPlan, PlanRefusal, Refused,
 };
 use synod_catalog::{
-    GroupRecords, GroupState, Placement, Plan, Replicas, SLOTS, SlotTable, group_sizes,
-    has_store_notes, have_fetched, set_draining,
+    GroupRecords, GroupState, Placement, Plan, Replicas, RunningPlan, SLOTS, SlotTable,
+    group_sizes, has_store_notes, have_fetched, set_draining,
 };
 use synod_consensus::{GroupId, StoreId};
 use synod_mvcc::{ReadError, Reader};
@@ -23,7 +23,7 @@ pub(super) fn refused(reason: PlanRefusal) -> Failure {
 impl NodeHandle {
     /// Takes the next step of the plan that an operator has begun. Returns whether there is none.
     pub(super) async fn carry_out_plan(&self) -> Result<bool, Failure> {
-        let plan = || Plan::read(&self.host().status().meta().reader()).map_err(unreadable);
+        let plan = || RunningPlan::read(&self.host().status().meta().reader()).map_err(unreadable);
         if self.cluster_version() == ClusterVersion::V1 {
             return Ok(true);
         }
@@ -34,9 +34,10 @@ impl NodeHandle {
         }
         self.linearize(&META).await?;
         let ((members, _), records) = (self.voters(Replicas::Few)?, self.group_records()?);
+        let Some(plan) = plan()? else { return Ok(false) };
         // Key spaces do not wait for the chunks of files, but the plan stays until those have moved.
-        let step = plan()?.and_then(|plan| plan.next_step(&records, &members));
-        if let Some(step) = step.filter(|step| have_slots_settled || *step != Plan::end()) {
+        let step = plan.next_step(&records, &members);
+        if let Some(step) = step.filter(|step| have_slots_settled || *step != plan.end()) {
             self.host().change_meta(&step).await?;
         }
         Ok(false)
@@ -74,10 +75,11 @@ impl NodeHandle {
         loop {
             self.linearize(&META).await?;
             let (members, records) = (self.voters(Replicas::Few)?.0, self.group_records()?);
-            let running = Plan::read(&self.host().status().meta().reader()).map_err(unreadable)?;
+            let running =
+                RunningPlan::read(&self.host().status().meta().reader()).map_err(unreadable)?;
             let has_begun = running.is_some();
             if let Some(running) = running.filter(|_| !begins) {
-                return self.describe(&records, &members, &running, has_begun);
+                return self.describe(&records, &members, &running.plan, has_begun);
             }
             let plan = records.plan(&members).map_err(|it| refused(PlanRefusal::NoPlan(it)))?;
             // Another change may have come first.

@@ -5,7 +5,7 @@ use crate::check::check;
 use crate::sim::{Sim, wanted};
 use crate::store::Store;
 use std::collections::BTreeSet;
-use synod_catalog::{GroupRecord, GroupRecords, GroupState, Plan};
+use synod_catalog::{GroupRecord, GroupRecords, GroupState, RunningPlan};
 use synod_consensus::{GroupId, StoreId};
 
 /// The records of the groups, as a store of group 0 knows them.
@@ -20,7 +20,7 @@ fn is_planning(sim: &Sim) -> bool {
     let place = sim.members(GroupId::META).into_iter().find(|place| sim.is_up(*place));
     let process = place.and_then(|place| sim.stores[place].process.as_ref());
     let meta = process.map(|process| process.members[&GroupId::META].keyspace.reader());
-    meta.is_none_or(|meta| !matches!(Plan::read(&meta), Ok(None)))
+    meta.is_none_or(|meta| !matches!(RunningPlan::read(&meta), Ok(None)))
 }
 
 /// Returns the groups that clients can use.

@@ -10,8 +10,8 @@ use crate::violation::{Property, Violation};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use synod_catalog::{
-    Copies, GroupRecord, GroupRecords, GroupState, Plan, REPLICAS, Replicas, Step, WantedMember,
-    keeps_copies, next_step, set_away, set_draining,
+    Copies, GroupRecord, GroupRecords, GroupState, REPLICAS, Replicas, RunningPlan, Step,
+    WantedMember, keeps_copies, next_step, set_away, set_draining,
 };
 use synod_consensus::{Change, GroupId, Membership, StoreId};
 use synod_group::Consensus;
@@ -156,7 +156,7 @@ impl Sim {
 
     fn carry_out_plan(&mut self, place: StoreIndex, records: &GroupRecords) -> Checked {
         let Some(meta) = self.member(place, GroupId::META) else { return Ok(()) };
-        let plan = Plan::read(&meta.published).map_err(|it| self.broken(it.to_string()))?;
+        let plan = RunningPlan::read(&meta.published).map_err(|it| self.broken(it.to_string()))?;
         let (members, _) = self.cluster();
         match plan.and_then(|plan| plan.next_step(records, &members)) {
             Some(step) => self.change_records(place, &step),
