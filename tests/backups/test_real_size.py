@@ -48,6 +48,31 @@ def test_restore_is_killed(run: Run) -> None:
         eventually(lambda: data.check(cluster))
 
 
+def test_restore_from_a_directory_is_killed(run: Run) -> None:
+    """The kill comes while it writes the key spaces. The same command then succeeds."""
+    with run.cluster(size=1, ports=("kafka",), user=None, has_bucket=False) as cluster:
+        create_topic(cluster.brokers(), "events")
+        with leader(cluster.brokers(), "events") as connection:
+            for _ in range(200):
+                assert connection.produce("events", batch([run.chance.randbytes(512 * KIB)]))[0] == 0
+        cluster.run("put", "key", "value")
+        cluster.run("backup", "create", "backups")
+        destroy(cluster)
+        words = ("backup", "restore", "backups", "--name=n1", "--data-dir=n1",
+                 f"--initial-advertise-peer-urls={cluster.peer_url('n1')}")
+        with subprocess.Popen(cluster.command(*words), cwd=cluster.directory) as first:
+            while first.poll() is None and not (cluster.directory / "n1" / "log").exists():
+                time.sleep(0.001)
+            first.kill()
+        assert not (cluster.directory / "n1" / "IDENTITY").exists(), "the kill came too late"
+        expect_no_start(cluster)
+        cluster.run(*words)
+        cluster.start("n1")
+        eventually(lambda: expect(cluster.run("get", "key") == "value\n", "the key is lost"))
+        with leader(cluster.brokers(), "events") as connection:
+            assert connection.offset("events") == 200
+
+
 def test_restore_needs_less_memory_than_its_data(run: Run) -> None:
     """Neither the messages of one group nor the chunks of a large file pile up in memory."""
     with plain_store(run.directory) as server, run.cluster(size=1, ports=("s3", "kafka"), user=None) as cluster:

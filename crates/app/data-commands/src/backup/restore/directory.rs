@@ -77,8 +77,9 @@ impl Restore {
             false => None,
         };
 
+        // Also without downloads: the folder tells a repeated restore that it may delete what this one has left.
+        let downloads = member.begin_downloads().map_err(not_restored)?;
         if backup.is_in_store() {
-            let downloads = member.begin_downloads().map_err(not_restored)?;
             // Without the note, the operator has to name the backup to continue.
             let _ = std::fs::write(downloads.join(BACKUP_NAME_FILE), backup.name());
             backup.cache_in(&downloads, reserve_bytes);
