@@ -49,6 +49,8 @@ EXPIRIES = {
 # buffers, and the allocator's free lists, still fill slowly.
 NOISE = {"records": (1.0, 5.0), "threads": (1.0, 5.0), "resident MiB": (1.1, 3.0), "restart CPU seconds": (1.25, 0.1),
          "restart MiB read": (1.25, 1.0),
+         # One begins every second day, and quiet groups keep old ones for weeks, so there are 20 to 37.
+         "segments of the log": (1.0, 20.0),
          # A pool keeps as many as the last backups have used at once, which depends on timing.
          "connections to the backup store": (1.0, 16.0),
          # A node's writer ends after five idle seconds, so a slow machine has a new one each day, and a fast one hardly
@@ -120,6 +122,15 @@ class Ageing:
     def process_file(self, node: str, name: str) -> pathlib.Path:
         return pathlib.Path(f"/proc/{self.cluster.processes[node].pid}/{name}")
 
+    def files(self, node: str) -> dict[str, int]:
+        home = self.cluster.directory / node
+        paths = (os.path.join(folder, name) for folder, _, files in os.walk(home) for name in ("", *files))
+        kinds = collections.Counter(without_numbers(it.removeprefix(str(home))) for it in paths)
+        # If their number grows, this tells which.
+        print(f"  files of {node}: {sorted(kinds.items())}")
+        segments = kinds.pop("/log/N.log")
+        return {"files and directories": kinds.total(), "segments of the log": segments}
+
     def descriptors(self, node: str) -> dict[str, int]:
         """Without one for each table and blob file that exists: those count as files, and are opened as merges go.
 
@@ -134,8 +145,7 @@ class Ageing:
         left_out = {it for it in targets if sockets.get(it) == f"{KAFKA_PORT} to any, state {ESTABLISHED}"
                     or re.search(r"/(tables|blobs)/\d+$", it)}
         counted = collections.Counter(targets) - collections.Counter(left_out)
-        kinds = collections.Counter(sockets.get(it) or re.sub(r"[\da-f]*\d[\da-f]*", "N", it)
-                                    for it in counted.elements())
+        kinds = collections.Counter(sockets.get(it) or without_numbers(it) for it in counted.elements())
         # If their number grows, this tells which.
         print(f"  descriptors of {node}: {sorted(kinds.items())}")
         pooled = kinds.pop(f"any to {STORE_PORT}, state {ESTABLISHED}", 0)
@@ -154,7 +164,7 @@ class Ageing:
         resident_pages, file_pages = map(int, self.process_file(node, "statm").read_text().split()[1:3])
         return {
             **records,
-            "files and directories": sum(1 + len(files) for _, _, files in os.walk(self.cluster.directory / node)),
+            **self.files(node),
             **self.descriptors(node),
             "threads": len(os.listdir(self.process_file(node, "task"))),
             "resident MiB": (resident_pages - file_pages) * os.sysconf("SC_PAGE_SIZE") / (1 << 20),
@@ -211,6 +221,10 @@ def port(address: str) -> str:
     """Of an address in /proc. Outgoing connections have any port."""
     number = int(address.split(":")[1], 16)
     return str(number) if 0 < number < 32768 else "any"
+
+
+def without_numbers(path: str) -> str:
+    return re.sub(r"[\da-f]*\d[\da-f]*", "N", path)
 
 
 def note(week: Figures, node: str, figures: dict[str, float]) -> None:
