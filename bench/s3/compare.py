@@ -60,7 +60,7 @@ def parse() -> argparse.Namespace:
     add("--directory", type=pathlib.Path, default=pathlib.Path(), help="for the data; it must be on a real disk")
     add("--synod", type=program, metavar="PROGRAM", help="by default, it is built")
     add("--consensus", default="raft", choices=("raft", "paxos"))
-    add("--garage", type=program, metavar="PROGRAM", help="compare with this `garage`, with its defaults and with syncs")
+    add("--garage", type=program, metavar="PROGRAM", help="compare with this `garage`, with and without syncs")
     add("--seaweedfs", type=program, metavar="PROGRAM", help="compare with this `weed`")
     add("--clients", type=positive, default=32, help="default: %(default)s")
     add("--sizes", default="4KiB,1MiB,64MiB", metavar="SIZE[:CLIENTS],...", help="default: %(default)s")

@@ -300,7 +300,7 @@ def test_full_disk_after_a_turnover(run: Run) -> None:
             # It first shortens its log, whose size depends on the timing of flushes.
             ballasts.enter_context(cluster.ballast(follower, free_bytes=400 * MIB))
             wait_for("the log is short", lambda: log_bytes(cluster, follower) < 100 * MIB)
-            # With the floor of 128 MiB, the new messages do not fit. Without the old ones, they leave the reserves free.
+            # The new messages do not fit above the floor of 128 MiB. Without the old ones, the reserves stay free.
             ballasts.enter_context(cluster.ballast(follower, free_bytes=300 * MIB))
             for _ in range(10):
                 if "replica-suspended" not in findings(cluster):
