@@ -28,8 +28,8 @@ PEAK_BYTES_MAX = BUDGET_BYTES * 5 // 4
 PORTS = ("kafka", "s3", "webhdfs", "zookeeper", "metrics")
 # Together they have 50 MB.
 KEYS, VALUE_BYTES = 500, 100_000
-# More than the log that a group keeps for followers, so that one that lacks them needs a snapshot.
-BATCHES, BATCH_MESSAGES = 200, 256
+# Three times the log that a group keeps for followers, so that one that lacks them needs a snapshot.
+BATCHES, BATCH_MESSAGES = 400, 256
 TOPIC = "events"
 DESCRIBE_CONFIGS, TOPIC_RESOURCE = 32, 2
 ZOOKEEPER_CREATE, ZOOKEEPER_GET_DATA, ZOOKEEPER_MULTI_READ = 1, 4, 22
