@@ -2,6 +2,7 @@
 
 use super::{anonymous_object, document, within_timeout};
 use serde_json::{Map, Value, json};
+use std::cmp::Reverse;
 use std::fs::{File, remove_file};
 use std::io::{self, Write};
 use std::path::Path;
@@ -15,6 +16,9 @@ use synod_cli::text::time;
 
 /// The largest description of a cluster, in bytes: 64 members with the longest metrics.
 const DESCRIPTION_BYTES_MAX: usize = 256 << 20;
+
+/// The start of a sample that each disk for files has. Its path follows.
+const DISK_SAMPLE_PREFIX: &str = "synod_files_path_failed{path=\"";
 
 /// A file that can be created.
 pub(super) struct Bundle<'a>(&'a Path);
@@ -50,13 +54,14 @@ impl<'a> Bundle<'a> {
         let parts =
             failed.iter().filter(|(_, has_failed)| *has_failed).map(|(it, _)| (*it).to_owned());
         let members = described.silent.iter().map(|name| format!("member {name}"));
-        let bundle = json!({
+        let mut bundle = json!({
             "release": env!("CARGO_PKG_VERSION"),
             "diagnosis": document(diagnosis, anonymous_object),
             "members": described.members.iter().map(member).collect::<Value>(),
             "events": events.iter().map(event).collect::<Value>(),
             "missing": parts.chain(members).collect::<Value>(),
         });
+        number_disks(&mut bundle, &disk_paths(&described.members));
         let text = format!("{bundle:#}\n");
         let written = File::create_new(self.0).and_then(|mut it| it.write_all(text.as_bytes()));
         written.map_err(|error| self.problem(&error))
@@ -65,6 +70,32 @@ impl<'a> Bundle<'a> {
     fn problem(&self, error: &io::Error) -> Problem {
         let path = self.0.display();
         Problem::Usage(format!("--bundle: cannot create {path}: {error}; name a new file"))
+    }
+}
+
+/// The paths of all disks for files, each before those that it begins with.
+fn disk_paths(members: &[MemberDescription]) -> Vec<&str> {
+    let lines = members.iter().flat_map(|member| member.metrics.lines());
+    let samples = lines.filter_map(|line| line.strip_prefix(DISK_SAMPLE_PREFIX));
+    let mut paths: Vec<_> = samples.filter_map(|it| Some(it.rsplit_once('"')?.0)).collect();
+    paths.sort_unstable_by_key(|path| (Reverse(path.len()), *path));
+    paths.dedup();
+    paths
+}
+
+/// Replaces the paths in all texts, because a path may name a person or a customer.
+fn number_disks(value: &mut Value, paths: &[&str]) {
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(|it| number_disks(it, paths)),
+        Value::Object(fields) => fields.values_mut().for_each(|it| number_disks(it, paths)),
+        Value::String(text) => {
+            for (number, path) in (1..).zip(paths) {
+                if text.contains(path) {
+                    *text = text.replace(path, &format!("disk-{number}"));
+                }
+            }
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) => {}
     }
 }
 
