@@ -460,7 +460,14 @@ impl Restore {
         let accounts = database.accounts().map_err(unreadable)?;
         member.accounts = accounts_of_etcd(accounts, accounts_changes).map_err(unreadable)?;
         let history = etcd_data::history(&mut database, writes).map_err(unreadable)?;
-        let cluster = member.restore_history(history, policy).map_err(not_restored)?;
+        directory::refuse_other_backup(&name, &member.data_directory)?;
+        // A cluster that is already whole may be that of another etcd, so it is refused below, like any other data.
+        member.unfinished().map_err(not_restored)?;
+        member.begin_downloads().map_err(not_restored)?;
+        let cluster = member
+            .restore_history(history, policy)
+            .map_err(|error| directory::groups_not_restored(&member, error))?;
+        member.end_downloads().map_err(not_restored)?;
         Ok(Restored { name, cluster, exit_code: None })
     }
 }

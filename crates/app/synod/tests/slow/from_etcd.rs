@@ -12,11 +12,13 @@ use pb::compare::{CompareResult, CompareTarget, TargetUnion};
 use pb::request_op::Request;
 use std::collections::BTreeMap;
 use std::fs;
+use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::time::SystemTime;
 use synod_etcd_server::proto::etcdserverpb as pb;
-use synod_testkit::budget;
 use synod_testkit::oracle::{Oracle, installed};
+use synod_testkit::{budget, synod_binary};
 
 const ETCD: &str = "/usr/bin/etcd";
 
@@ -89,6 +91,16 @@ async fn fill(endpoint: &str) -> i64 {
     compacted
 }
 
+/// Leaves a half-filled data directory: the kernel kills the command once a file outgrows 512 bytes.
+fn kill_a_restore(snapshot: &str, data: &Path) {
+    let mut shell = Command::new("/bin/sh");
+    shell.args(["-c", r#"ulimit -c 0; ulimit -f 1; exec "$@""#, "sh"]).arg(synod_binary());
+    shell.args(["backup", "restore", snapshot, "--data-dir"]).arg(data);
+    let ended = shell.output().unwrap();
+    assert!(ended.status.signal().is_some(), "{ended:?}");
+    assert!(data.join("engine").exists(), "the kill came too early");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_from_a_snapshot_of_etcd_continues_its_revisions_and_history() {
     if !installed("etcd") {
@@ -107,6 +119,7 @@ async fn a_cluster_from_a_snapshot_of_etcd_continues_its_revisions_and_history()
     let mut new = Cluster::plan(PROTOCOLS[0], &["n1"]);
     let file = new.directory.path().join("etcd.db").to_str().unwrap().to_owned();
     fs::write(&file, snapshot).unwrap();
+    kill_a_restore(&file, &new.nodes[0].data);
     restore(&new, &file, &["--bump-revision", "0"]);
     new.start_all();
     let (old, new_endpoint) =

@@ -25,14 +25,13 @@ fn interrupted_backup(directory: &Path) -> Option<String> {
     std::fs::read_to_string(downloads.join(BACKUP_NAME_FILE)).ok().filter(|name| !name.is_empty())
 }
 
-fn refuse_other_backup(backup: &Backup, directory: &Path) -> Result<(), Problem> {
-    match interrupted_backup(directory).filter(|name| name != backup.name()) {
+pub(super) fn refuse_other_backup(wanted: &str, directory: &Path) -> Result<(), Problem> {
+    match interrupted_backup(directory).filter(|name| name != wanted) {
         None => Ok(()),
         Some(name) => Err(Problem::Refused(format!(
-            "{} has an interrupted restore of the backup {name}, not of {}. Continue it with --backup {name}, or \
+            "{} has an interrupted restore of the backup {name}, not of {wanted}. Continue it with --backup {name}, or \
              delete the directory",
-            directory.display(),
-            backup.name()
+            directory.display()
         ))),
     }
 }
@@ -67,7 +66,7 @@ impl Restore {
         self.describe_member(backup, secrets, member)?;
         let key_spaces = self.key_spaces(backup)?;
         let saved_services = self.services(backup, services)?;
-        refuse_other_backup(backup, &member.data_directory)?;
+        refuse_other_backup(backup.name(), &member.data_directory)?;
         let unfinished = member.unfinished().map_err(not_restored)?;
         let skips = [self.skip_damaged_files, self.skip_encrypted_files];
         let files = match member.awaits_files {
@@ -180,7 +179,7 @@ fn interrupted(error: &BackupError) -> Problem {
 }
 
 /// Keeps the downloads only if the store has failed.
-fn groups_not_restored(member: &FirstMember, error: RestoreError) -> Problem {
+pub(super) fn groups_not_restored(member: &FirstMember, error: RestoreError) -> Problem {
     if let RestoreError::Source(cause) = &error
         && let Some(cause @ BackupError::Store { .. }) = cause.downcast_ref()
     {
