@@ -26,6 +26,8 @@ pytestmark = [pytest.mark.alone, pytest.mark.release]
 
 # One write for each proposal, and a flush for every few writes.
 BAD_SETTINGS = {"--batch-bytes": "1", "--flush-bytes": "65536", "--cache-bytes": "65536"}
+# With fewer clients, too few writes could share a batch, and the bad settings would lose too little.
+LOAD = ("--workload=puts", "--clients=256")
 # A cache of 64 MiB, and one that is larger by one or two bytes.
 NO_CHANGE = f"--vary=cache-bytes={2 ** 26 + 1},{2 ** 26 + 2}"
 # A new cluster waits for its first election. This saves the time that a search of 30 s needs for its 13 runs.
@@ -86,7 +88,7 @@ def bench(run: Run, settings: dict[str, str]) -> Any:
     with run.nodes(*(f"{flag}={value}" for flag, value in settings.items() if flag != "--consensus")) as cluster:
         cluster.consensus = settings.get("--consensus", run.consensus)
         cluster.start(*cluster.members)
-        ended = cluster.attempt("--output=json", "bench", "--workload=puts", "--clients=64", "--seconds=2", user=None)
+        ended = cluster.attempt("--output=json", "bench", *LOAD, "--seconds=2", user=None)
         expect(ended.returncode in (0, 1), f"`synod bench`: {ended.stderr}")
         return json.loads(ended.stdout)["result"]
 
@@ -94,7 +96,7 @@ def bench(run: Run, settings: dict[str, str]) -> Any:
 def test_regain(run: Run) -> None:
     """From bad settings, the printed flags regain 90% of the loss against the defaults, as `synod bench` sees it."""
     start = [f"{flag}={value}" for flag, value in BAD_SETTINGS.items()]
-    said = tune(run, run.scaled(300, least=180), "--workload=puts", "--", *start)
+    said = tune(run, run.scaled(300, least=180), *LOAD, "--", *start)
     expect(said["verdict"] == "gain", f"no gain: {said}")
     run.say(f"{' '.join(said['flags'])}: {said['reason']}")
     expect(said["effects"][0]["start"] in BAD_SETTINGS.values(), f"a bad setting matters most: {said['effects']}")
