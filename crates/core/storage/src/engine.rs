@@ -96,6 +96,23 @@ pub type KeyBounds = (Bound<Bytes>, Bound<Bytes>);
 /// The items of a scan, in ascending or descending key order.
 pub type Scan<'a> = Box<dyn Iterator<Item = Result<(Bytes, Bytes), EngineError>> + 'a>;
 
+/// The items of a scan that also shows removed keys, whose value is `None`.
+pub type ScanWithRemoved<'a> =
+    Box<dyn Iterator<Item = Result<(Bytes, Option<Bytes>), EngineError>> + 'a>;
+
+fn without_removed(scan: ScanWithRemoved<'_>) -> Scan<'_> {
+    Box::new(scan.filter_map(|found| found.map(|(key, value)| Some((key, value?))).transpose()))
+}
+
+/// The order of a scan.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Direction {
+    /// From the lowest key.
+    Ascending,
+    /// From the highest key.
+    Descending,
+}
+
 /// The keys of a scan, ascending.
 pub type KeyScan<'a> = Box<dyn Iterator<Item = Result<Bytes, EngineError>> + 'a>;
 
@@ -103,10 +120,18 @@ pub type KeyScan<'a> = Box<dyn Iterator<Item = Result<Bytes, EngineError>> + 'a>
 pub trait View: Send + Sync {
     /// Returns the value of `key`.
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, EngineError>;
+    /// Returns the keys within `bounds`, and among them removed keys that the engine has not forgotten yet. Any scan has to
+    /// step over those, but the caller of this one can stop or seek instead. They differ between replicas, so no result may
+    /// depend on them.
+    fn scan_with_removed(&self, bounds: KeyBounds, direction: Direction) -> ScanWithRemoved<'_>;
     /// Returns the keys within `bounds`, ascending.
-    fn scan(&self, bounds: KeyBounds) -> Scan<'_>;
+    fn scan(&self, bounds: KeyBounds) -> Scan<'_> {
+        without_removed(self.scan_with_removed(bounds, Direction::Ascending))
+    }
     /// Returns the keys within `bounds`, descending.
-    fn scan_back(&self, bounds: KeyBounds) -> Scan<'_>;
+    fn scan_back(&self, bounds: KeyBounds) -> Scan<'_> {
+        without_removed(self.scan_with_removed(bounds, Direction::Descending))
+    }
     /// Like [`View::scan`] without the values, so that large ones are not read.
     fn scan_keys(&self, bounds: KeyBounds) -> KeyScan<'_> {
         Box::new(self.scan(bounds).map(|found| Ok(found?.0)))

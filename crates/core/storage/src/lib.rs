@@ -40,9 +40,9 @@ mod state;
 
 pub use disk::{CrashPolicy, Disk, DiskFile, PUNCH_ZEROED_BYTES, RealDisk, SimDisk, Space};
 pub use engine::{
-    BLOB_BYTES_MIN, CACHE_BYTES_DEFAULT, Compression, Engine, EngineDirectory, EngineError,
-    KEY_BYTES_MAX, KeyBounds, KeyScan, LsmEngine, LsmOptions, MemoryEngine, OPEN_FILES_DEFAULT,
-    OpenEngineError, Rewritten, Scan, View, WriteBatch,
+    BLOB_BYTES_MIN, CACHE_BYTES_DEFAULT, Compression, Direction, Engine, EngineDirectory,
+    EngineError, KEY_BYTES_MAX, KeyBounds, KeyScan, LsmEngine, LsmOptions, MemoryEngine,
+    OPEN_FILES_DEFAULT, OpenEngineError, Rewritten, Scan, ScanWithRemoved, View, WriteBatch,
 };
 pub use lock::{DirectoryLock, LockError};
 pub use log::{

@@ -12,7 +12,9 @@
 
 mod versions;
 
-use super::{Engine, EngineError, KeyBounds, Scan, View, WriteBatch, check_batch};
+use super::{
+    Direction, Engine, EngineError, KeyBounds, ScanWithRemoved, View, WriteBatch, check_batch,
+};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -168,19 +170,9 @@ impl View for MemoryView {
         Ok(self.state()?.versions.get(key, self.sequence))
     }
 
-    fn scan(&self, bounds: KeyBounds) -> Scan<'_> {
-        Box::new(MemoryScan::new(self, bounds, Direction::Ascending))
+    fn scan_with_removed(&self, bounds: KeyBounds, direction: Direction) -> ScanWithRemoved<'_> {
+        Box::new(MemoryScan::new(self, bounds, direction))
     }
-
-    fn scan_back(&self, bounds: KeyBounds) -> Scan<'_> {
-        Box::new(MemoryScan::new(self, bounds, Direction::Descending))
-    }
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Direction {
-    Ascending,
-    Descending,
 }
 
 /// A scan that reads ahead in chunks.
@@ -188,7 +180,7 @@ struct MemoryScan<'a> {
     view: &'a MemoryView,
     /// The bounds still to read; `None` at the end.
     rest: Option<KeyBounds>,
-    ahead: std::vec::IntoIter<(Bytes, Bytes)>,
+    ahead: std::vec::IntoIter<(Bytes, Option<Bytes>)>,
     direction: Direction,
 }
 
@@ -211,7 +203,7 @@ impl<'a> MemoryScan<'a> {
 }
 
 impl Iterator for MemoryScan<'_> {
-    type Item = Result<(Bytes, Bytes), EngineError>;
+    type Item = Result<(Bytes, Option<Bytes>), EngineError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         loop {

@@ -4,12 +4,12 @@
 use bytes::Bytes;
 use proptest::prelude::*;
 use std::collections::BTreeMap;
-use std::ops::Bound;
+use std::ops::{Bound, RangeBounds};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use synod_storage::{
-    BLOB_BYTES_MIN, Engine, KEY_BYTES_MAX, KeyBounds, LsmEngine, LsmOptions, MemoryEngine, View,
-    WriteBatch,
+    BLOB_BYTES_MIN, Direction, Engine, KEY_BYTES_MAX, KeyBounds, LsmEngine, LsmOptions,
+    MemoryEngine, View, WriteBatch,
 };
 use tempfile::TempDir;
 
@@ -151,9 +151,19 @@ fn check(view: &dyn View, model: &Model, bounds: KeyBounds) {
     let mut items = expected(model, &bounds);
     let scanned: Result<Vec<_>, _> = view.scan(bounds.clone()).collect();
     assert_eq!(scanned.unwrap(), items);
-    let back: Result<Vec<_>, _> = view.scan_back(bounds).collect();
+    let back: Result<Vec<_>, _> = view.scan_back(bounds.clone()).collect();
     items.reverse();
     assert_eq!(back.unwrap(), items);
+    for direction in [Direction::Descending, Direction::Ascending] {
+        let all: Vec<_> =
+            view.scan_with_removed(bounds.clone(), direction).map(Result::unwrap).collect();
+        let is_ascending = direction == Direction::Ascending;
+        assert!(all.is_sorted_by(|one, next| one.0 != next.0 && (one.0 < next.0) == is_ascending));
+        assert!(all.iter().all(|(key, _)| bounds.contains(key)));
+        let existing = all.into_iter().filter_map(|(key, value)| Some((key, value?)));
+        assert_eq!(existing.collect::<Vec<_>>(), items);
+        items.reverse();
+    }
     for number in 0..30 {
         assert_eq!(view.get(&key(number)).unwrap().as_ref(), model.get(&key(number)));
     }

@@ -5,7 +5,9 @@ use std::fmt;
 use std::ops::Bound;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
-use synod_storage::{Engine, EngineError, KeyBounds, MemoryEngine, Scan, View, WriteBatch};
+use synod_storage::{
+    Direction, Engine, EngineError, KeyBounds, MemoryEngine, ScanWithRemoved, View, WriteBatch,
+};
 
 /// Calls in order, such as `get intent`; a scan's items and a batch's changes are not calls.
 #[derive(Clone, Default)]
@@ -27,7 +29,7 @@ impl Recorder {
         std::mem::take(&mut *self.calls.lock().unwrap()).join(", ")
     }
 
-    /// The number of items that scans returned since the last time.
+    /// The number of keys that scans stepped over since the last time. Removed keys count until the next flush.
     pub fn take_items(&self) -> usize {
         self.items.swap(0, Ordering::Relaxed)
     }
@@ -38,7 +40,7 @@ impl Recorder {
 }
 
 /// Behind the 16 bytes that all keys of a generation share.
-fn kind_of(key: &[u8]) -> String {
+pub fn kind_of(key: &[u8]) -> String {
     match key.get(16) {
         Some(0x10) => "lease".to_owned(),
         Some(0x11) => "attachment".to_owned(),
@@ -101,15 +103,10 @@ impl View for RecorderView {
         self.inner.get(key)
     }
 
-    fn scan(&self, bounds: KeyBounds) -> Scan<'_> {
-        self.recorder.note(format!("scan {}", kind_of_bounds(&bounds)));
+    fn scan_with_removed(&self, bounds: KeyBounds, direction: Direction) -> ScanWithRemoved<'_> {
+        let call = if direction == Direction::Ascending { "scan" } else { "scan back" };
+        self.recorder.note(format!("{call} {}", kind_of_bounds(&bounds)));
         let count = |_: &_| _ = self.recorder.items.fetch_add(1, Ordering::Relaxed);
-        Box::new(self.inner.scan(bounds).inspect(count))
-    }
-
-    fn scan_back(&self, bounds: KeyBounds) -> Scan<'_> {
-        self.recorder.note(format!("scan back {}", kind_of_bounds(&bounds)));
-        let count = |_: &_| _ = self.recorder.items.fetch_add(1, Ordering::Relaxed);
-        Box::new(self.inner.scan_back(bounds).inspect(count))
+        Box::new(self.inner.scan_with_removed(bounds, direction).inspect(count))
     }
 }

@@ -1,8 +1,8 @@
 //! Flushes: the memtable becomes extents and tables, and the tree takes them in one change of its files.
 
-use super::super::{EngineError, KeyBounds};
+use super::super::{Direction, EngineError, KeyBounds};
 use super::extents::{Change, Discards, Freed, Pin, Sealer};
-use super::memtable::{Direction, Entry, Memtable};
+use super::memtable::{Entry, Memtable};
 use super::rewrite::RECLAIMED_BYTES_MIN;
 use super::tables::Tables;
 use super::view::LsmView;

@@ -11,7 +11,7 @@
 mod arena;
 mod index;
 
-use super::super::KeyBounds;
+use super::super::{Direction, KeyBounds};
 use super::Sequence;
 use arena::{Arena, Place};
 use bytes::Bytes;
@@ -26,13 +26,6 @@ const ENTRY_OVERHEAD_BYTES: usize = 72;
 /// The number of keys that a scan reads under one lock: enough to pay for the search, and only microseconds of waiting
 /// for the writer. A scan begins with one key and doubles, because many end after the first.
 const STEP_KEYS_MAX: usize = 64;
-
-/// The order of a scan.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Direction {
-    Ascending,
-    Descending,
-}
 
 /// A write of a key.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -121,6 +121,9 @@ impl Shared {
                 found
             };
             let found = found.map_err(|error| self.merge_failed("rewriting", &error))?;
+            if found.is_tombstone() {
+                continue;
+            }
             live.in_tables += (found.key.user_key.len() + found.value.len()) as u64;
             if found.key.value_type == ValueType::Indirection {
                 live.in_blob_files +=

@@ -2,8 +2,10 @@
 
 use super::Sequence;
 use super::memtable::Memtable;
+use lsm_tree::merge::Merger;
+use lsm_tree::mvcc_stream::MvccStream;
 use lsm_tree::table::filter::standard_bloom::Builder as Filter;
-use lsm_tree::{AbstractTree, AnyTree, Checksum, InternalValue, Slice, Table, Tree};
+use lsm_tree::{AbstractTree, AnyTree, Checksum, InternalValue, Slice, Table};
 use std::ops::Bound;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -35,23 +37,25 @@ type FindOnDisk = dyn Fn(&[u8], Sequence) -> lsm_tree::Result<Option<InternalVal
 impl Tables {
     /// Returns the current files. Waits for a change of them in progress.
     pub(super) fn of(tree: &AnyTree) -> Self {
-        // Both must be of one version, whose blob files those of its tables are.
-        let (version, files) = loop {
-            let files = tree.current_version();
-            let version = tree.get_version_history_lock().latest_version();
-            if tree.current_version().id() == files.id() {
-                break (version, files);
-            }
-        };
-        let (listed, blobs) = (files.clone(), Arc::clone(&files.blob_files));
+        let files = tree.current_version();
+        let (listed, scanned) = (files.clone(), files.clone());
+        let blobs = Arc::clone(&files.blob_files);
         let summed = Arc::clone(&blobs);
         Self(Arc::new(Inner {
             blob_checksums: Box::new(move || {
                 summed.iter().map(|file| (file.path().to_owned(), file.checksum())).collect()
             }),
             files: Box::new(move || listed.iter_tables().cloned().collect()),
+            // Not the tree's own scan, which leaves out tombstones.
             range: Box::new(move |between, sequence| {
-                Box::new(Tree::create_internal_range(version.clone(), &between, sequence, None))
+                let runs = scanned.iter_levels().flat_map(|level| level.iter());
+                let scans = runs.filter_map(|run| {
+                    let (first, last) = run.range_overlap_indexes(&between)?;
+                    let run = Arc::clone(run);
+                    let tables = (first..=last).map(move |at| run[at].clone());
+                    Some(scan_run(tables, between.clone(), sequence))
+                });
+                Box::new(MvccStream::new(Merger::new(scans.collect())))
             }),
             blob_file: Box::new(move |number| Some(blobs.get(number)?.path().to_owned())),
             sealed: None,
@@ -109,7 +113,7 @@ impl Tables {
         self.0.sealed.as_ref()
     }
 
-    /// Returns the newest entries below `sequence` in the files, without tombstones. The bounds must not be reversed.
+    /// Returns the newest entries below `sequence` in the files, tombstones included. The bounds must not be reversed.
     pub(super) fn range(&self, between: Between, sequence: Sequence) -> Entries {
         (self.0.range)(between, sequence)
     }
@@ -123,6 +127,20 @@ impl Tables {
     ) -> lsm_tree::Result<Option<InternalValue>> {
         (self.0.find_on_disk)(key, sequence)
     }
+}
+
+/// Returns the entries below `sequence` of consecutive tables. A table is opened only when the scan reaches it.
+fn scan_run(
+    tables: impl DoubleEndedIterator<Item = Table> + Send + 'static,
+    between: Between,
+    sequence: Sequence,
+) -> Entries {
+    let entries = tables.flat_map(move |table| scan_table(&table, between.clone()));
+    Box::new(entries.filter(move |found| found.as_ref().map_or(true, |it| it.key.seqno < sequence)))
+}
+
+fn scan_table(table: &Table, between: Between) -> Entries {
+    Box::new(table.range(between))
 }
 
 /// The number of a table or a blob file.

@@ -1,6 +1,7 @@
 //! Tests of the engine that need its insides.
 
 use super::*;
+use crate::Direction;
 use lsm_tree::file::TABLES_FOLDER;
 use std::ops::Bound;
 
@@ -222,7 +223,12 @@ fn newer_tables_hide_older_ones_during_a_flush() {
     let expected = expected.map(|(key, value)| (Bytes::from(key), Bytes::from(value)));
     let (view, everything) = (engine.view(), (Bound::Unbounded, Bound::Unbounded));
     assert!(view.scan(everything.clone()).map(Result::unwrap).eq(expected.clone()));
-    assert!(view.scan_back(everything).map(Result::unwrap).eq(expected.iter().rev().cloned()));
+    assert!(
+        view.scan_back(everything.clone()).map(Result::unwrap).eq(expected.iter().rev().cloned())
+    );
+    let all = view.scan_with_removed(everything, Direction::Ascending).map(Result::unwrap);
+    let removed = all.filter(|(_, value)| value.is_none()).map(|(key, _)| key);
+    assert_eq!(removed.collect::<Vec<_>>(), ["d", "f", "z"], "of all three layers");
     for (key, value) in expected {
         assert_eq!(view.get(&key).unwrap(), Some(value));
     }

@@ -1,11 +1,14 @@
 //! Reads the tree at one sequence number.
 
-use super::super::{EngineError, KEY_BYTES_MAX, KeyBounds, KeyScan, Scan, View, is_empty_range};
+use super::super::{
+    Direction, EngineError, KEY_BYTES_MAX, KeyBounds, KeyScan, Scan, ScanWithRemoved, View,
+    is_empty_range, without_removed,
+};
 use super::Sequence;
 use super::blobs::Pointer;
 use super::damage::Diagnosis;
 use super::extents::{self, Pin};
-use super::memtable::{Direction, Memtable};
+use super::memtable::Memtable;
 use super::overlay::overlay;
 use super::tables::{Between, Tables};
 use bytes::Bytes;
@@ -62,6 +65,17 @@ impl LsmView {
     }
 
     fn range(&self, bounds: KeyBounds, direction: Direction, reads_blobs: bool) -> Scan<'_> {
+        without_removed(self.range_with_removed(bounds, direction, reads_blobs))
+    }
+
+    /// Tombstones stay in each layer. A layer that left them out would step over all that precede its first key, even if the
+    /// caller only wants a key of another layer.
+    fn range_with_removed(
+        &self,
+        bounds: KeyBounds,
+        direction: Direction,
+        reads_blobs: bool,
+    ) -> ScanWithRemoved<'_> {
         let bounds = (storable_start(bounds.0), storable_end(bounds.1));
         if is_empty_range(&bounds) {
             return Box::new(std::iter::empty());
@@ -73,8 +87,11 @@ impl LsmView {
             Direction::Descending => files.next_back(),
         });
         let files = files.map(move |found| match found {
-            Ok(found) if reads_blobs => self.key_and_value(found),
-            Ok(found) => Ok((found.key.user_key.into(), Bytes::new())),
+            Ok(found) if found.is_tombstone() => Ok((found.key.user_key.into(), None)),
+            Ok(found) if reads_blobs => {
+                self.key_and_value(found).map(|(key, value)| (key, Some(value)))
+            }
+            Ok(found) => Ok((found.key.user_key.into(), Some(Bytes::new()))),
             Err(error) => Err(self.failed(&error, &between)),
         });
         let active = self.memtable.scan(bounds.clone(), self.sequence, direction);
@@ -126,6 +143,18 @@ impl View for LsmView {
         let found = found.map_err(|error| self.failed(&error, &(only(), only())))?;
         let found = found.filter(|found| !found.is_tombstone());
         found.map(|found| Ok(self.key_and_value(found)?.1)).transpose()
+    }
+
+    fn scan_with_removed(&self, bounds: KeyBounds, direction: Direction) -> ScanWithRemoved<'_> {
+        if self.extents_within(&bounds).is_none() {
+            return self.range_with_removed(bounds, direction, true);
+        }
+        // A key with a tombstone in the tree may exist in an extent.
+        let scan = match direction {
+            Direction::Ascending => self.scan(bounds),
+            Direction::Descending => self.scan_back(bounds),
+        };
+        Box::new(scan.map(|found| found.map(|(key, value)| (key, Some(value)))))
     }
 
     fn scan(&self, bounds: KeyBounds) -> Scan<'_> {

@@ -31,7 +31,7 @@ pub(super) struct Versions {
 }
 
 /// The items of one chunk of a scan, and the bounds that remain to be read.
-type Chunk = (Vec<(Bytes, Bytes)>, Option<KeyBounds>);
+type Chunk = (Vec<(Bytes, Option<Bytes>)>, Option<KeyBounds>);
 
 impl Versions {
     pub(super) fn put(&mut self, key: Bytes, sequence: Sequence, value: Option<Bytes>) {
@@ -51,7 +51,7 @@ impl Versions {
     }
 
     pub(super) fn get(&self, key: &[u8], at: Sequence) -> Option<Bytes> {
-        visible(self.keys.get(key)?, at)
+        visible(self.keys.get(key)?, at)?.value.clone()
     }
 
     /// Reads at most `limit` keys, including removed ones, so that the work of one chunk is
@@ -123,9 +123,9 @@ fn weight(key: &Bytes, version: &Version) -> u64 {
     (key.len() + version.value.as_ref().map_or(0, Bytes::len)) as u64
 }
 
-fn visible(versions: &[Version], at: Sequence) -> Option<Bytes> {
+fn visible(versions: &[Version], at: Sequence) -> Option<&Version> {
     let upto = versions.partition_point(|version| version.sequence <= at);
-    versions[..upto].last()?.value.clone()
+    versions[..upto].last()
 }
 
 /// Returns the items visible among the first `limit` keys, and the last key read if there may be
@@ -134,14 +134,14 @@ fn collect<'a>(
     keys: impl Iterator<Item = (&'a Bytes, &'a Vec<Version>)>,
     at: Sequence,
     limit: usize,
-) -> (Vec<(Bytes, Bytes)>, Option<Bytes>) {
+) -> (Vec<(Bytes, Option<Bytes>)>, Option<Bytes>) {
     let mut items = Vec::new();
     let mut last = None;
     let mut looked_at = 0;
     for (key, versions) in keys.take(limit) {
         looked_at += 1;
         last = Some(key.clone());
-        items.extend(visible(versions, at).map(|value| (key.clone(), value)));
+        items.extend(visible(versions, at).map(|version| (key.clone(), version.value.clone())));
     }
     (items, last.filter(|_| looked_at == limit))
 }
