@@ -55,6 +55,10 @@ pub const SAVED_COUNTS_KEYS_MIN: u64 = 100_000;
 /// Steps of garbage collection, and of counting keys, at a time: some milliseconds.
 pub const BACKGROUND_STEPS: usize = 512;
 
+/// A batch of entries waits for at most so many times [`BACKGROUND_STEPS`], which separate its new keys from deleted ones.
+/// That is enough for a thousand neighbouring keys with dozens of old versions each.
+pub const SEPARATING_ROUNDS_MAX: usize = 64;
+
 /// The engine is flushed when it holds this many bytes in memory, or fewer: each store has its own
 /// threshold, at least half of this. A flush keeps a disk busy for a moment, and if all stores
 /// flushed at once, no quorum would be fast.

@@ -59,6 +59,8 @@ pub struct KeySpace {
     counts: Arc<KeyCounts>,
     /// The first keys of the blocks that [`KeySpace::count_keys`] has to read.
     uncounted: Vec<Bytes>,
+    /// The same for [`KeySpace::count_keys_among_deleted`].
+    among_deleted: Vec<Bytes>,
     key_filter: KeyFilter,
     saved_counts: Option<Box<saved_counts::SavedCounts>>,
     /// The events that no step of background work has been taken for: see [`KeySpace::take_overdue_step`].
@@ -144,6 +146,7 @@ impl KeySpace {
             garbage_cursor: Cursor::at(Revision(0)),
             counts: Arc::new(counts),
             uncounted,
+            among_deleted: Vec::new(),
             key_filter,
             saved_counts: None,
             unmatched_events: 0,

@@ -7,7 +7,7 @@ use crate::departure::Leftover;
 use crate::engines::is_damaged;
 use crate::limits::{
     BACKGROUND_STEPS, FULL_ENGINE_DELAY, OVERDUE_STEPS_MAX, READER_REFRESH_INTERVAL,
-    SAVED_COUNTS_KEYS_MIN,
+    SAVED_COUNTS_KEYS_MIN, SEPARATING_ROUNDS_MAX,
 };
 use crate::shared_status::{CoreStatus, SharedGroup};
 use crate::snapshot_thread::SnapshotTask;
@@ -274,6 +274,11 @@ impl StateMachine {
                 threads.requests.finish(request, behind);
             }
         }
+        for _ in 0..SEPARATING_ROUNDS_MAX {
+            if !self.count_with(KeySpace::count_keys_among_deleted)? {
+                break;
+            }
+        }
         self.publish(threads, &mut results)
     }
 
@@ -357,7 +362,7 @@ impl StateMachine {
             return Ok(true);
         }
         self.report_removed_history();
-        let more = !self.cannot_count && self.count_keys()?;
+        let more = self.count_with(KeySpace::count_keys)?;
         if self.is_counting && !more {
             // Reads gain from the counts at once.
             self.refresh();
@@ -366,9 +371,15 @@ impl StateMachine {
         Ok(more)
     }
 
-    /// Returns whether keys are left to count.
-    fn count_keys(&mut self) -> Result<bool, Fatal> {
-        let counted = self.key_space.count_keys(BACKGROUND_STEPS);
+    /// Takes a step of counting keys. Returns whether keys are left to count.
+    fn count_with(
+        &mut self,
+        step: fn(&mut KeySpace, usize) -> Result<KeyCounting, Fatal>,
+    ) -> Result<bool, Fatal> {
+        if self.cannot_count {
+            return Ok(false);
+        }
+        let counted = step(&mut self.key_space, BACKGROUND_STEPS);
         self.cannot_count = counted.is_err() && self.engine.damage().is_some();
         Ok(!self.cannot_count && counted? == KeyCounting::More)
     }

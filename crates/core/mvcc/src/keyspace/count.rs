@@ -12,6 +12,7 @@ use crate::ring::{KnownEvent, RevisionEvents};
 use crate::{Event, Fatal, KeyRange, KeySpaceFault, RangeEnd};
 use bytes::Bytes;
 use std::sync::Arc;
+use synod_storage::Direction;
 
 /// The result of one step of counting.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -26,24 +27,45 @@ impl KeySpace {
     /// Counts keys after a start, and splits blocks that have grown. Reads up to `records_max`
     /// records. The host calls it between entries, with a budget that keeps the pause short.
     pub fn count_keys(&mut self, records_max: usize) -> Result<KeyCounting, Fatal> {
+        if !self.among_deleted.is_empty() {
+            self.count_keys_among_deleted(records_max)?;
+            return Ok(KeyCounting::More);
+        }
         let Some(start) = self.uncounted.pop() else {
             self.key_filter.complete();
             return Ok(KeyCounting::Done);
         };
-        // The block may have been joined with others since.
-        let Some((block, end)) = self.counts.block(&start) else { return Ok(KeyCounting::More) };
-        if self.counts.needs_scan(block.count) {
-            let end = end.map_or(RangeEnd::Unbounded, |end| RangeEnd::Before(end.clone()));
-            let range = KeyRange { start, end };
-            let mut filter = std::mem::replace(&mut self.key_filter, KeyFilter::to_fill());
-            let blocks = self.split(&range, block, records_max, &mut filter);
-            self.key_filter = filter;
-            let blocks = blocks?;
-            let rest = blocks.last().filter(|rest| self.counts.needs_scan(rest.count));
-            self.uncounted.extend(rest.map(|rest| rest.start.clone()));
-            Arc::make_mut(&mut self.counts).replace(blocks);
-        }
+        let rest = self.count_block(start, records_max)?;
+        self.uncounted.extend(rest);
         Ok(KeyCounting::More)
+    }
+
+    /// The part of [`KeySpace::count_keys`] that separates new keys from the many deleted ones behind them. The host also calls
+    /// it before it publishes a reader, whose reads would otherwise step over all of those. Free if there are none.
+    pub fn count_keys_among_deleted(&mut self, records_max: usize) -> Result<KeyCounting, Fatal> {
+        let Some(start) = self.among_deleted.pop() else { return Ok(KeyCounting::Done) };
+        let rest = self.count_block(start, records_max)?;
+        self.among_deleted.extend(rest);
+        Ok(KeyCounting::More)
+    }
+
+    /// Counts the first part of a block. Returns the start of the rest, if that is to be counted, too.
+    fn count_block(&mut self, start: Bytes, records_max: usize) -> Result<Option<Bytes>, Fatal> {
+        // The block may have been joined with others since.
+        let Some((block, end)) = self.counts.block(&start) else { return Ok(None) };
+        if !self.counts.needs_scan(block.count) {
+            return Ok(None);
+        }
+        let end = end.map_or(RangeEnd::Unbounded, |end| RangeEnd::Before(end.clone()));
+        let range = KeyRange { start, end };
+        let mut filter = std::mem::replace(&mut self.key_filter, KeyFilter::to_fill());
+        let blocks = self.split(&range, block, records_max, &mut filter);
+        self.key_filter = filter;
+        let blocks = blocks?;
+        let rest = blocks.last().filter(|rest| self.counts.needs_scan(rest.count));
+        let rest = rest.map(|rest| rest.start.clone());
+        Arc::make_mut(&mut self.counts).replace(blocks);
+        Ok(rest)
     }
 
     /// Splits a block into smaller ones. The last one has all that was not read.
@@ -60,10 +82,13 @@ impl KeySpace {
         let mut last = Bytes::new();
         // The number of deleted keys since the last one that exists.
         let mut deleted = 0;
-        for (read, record) in view.scan(self.layout.versions_of(range)).enumerate() {
+        // Reads step over a key that garbage collection has removed, too, so it counts as a deleted one.
+        let records = view.scan_with_removed(self.layout.versions_of(range), Direction::Ascending);
+        let mut records = records.enumerate().peekable();
+        while let Some((read, record)) = records.next() {
             let (key, value) = record?;
             let (stem, _) = Layout::split_version(&key)?;
-            if read >= records_max.max(1) {
+            if read >= records_max && !last.is_empty() {
                 push(&mut blocks, block);
                 rest.start = after(&Layout::user_key_of_stem(&last)?);
                 blocks.push(rest);
@@ -72,8 +97,14 @@ impl KeySpace {
             if stem == last {
                 continue;
             }
+            let has_older =
+                matches!(records.peek(), Some((_, Ok((next, _)))) if next.starts_with(&stem));
             // The newest version comes first.
-            let exists = !VersionRecord::new(value)?.is_tombstone();
+            let exists = match value {
+                Some(value) => !VersionRecord::new(value)?.is_tombstone(),
+                None if has_older => continue,
+                None => false,
+            };
             let ends_gap = exists && deleted > self.counts.gap_keys_max();
             if block.count.steps_max == self.options.block_keys || ends_gap {
                 let start = Bytes::copy_from_slice(&Layout::user_key_of_stem(&stem)?);
@@ -112,14 +143,21 @@ impl KeySpace {
         }
     }
 
+    fn count_new_key(&mut self, key: &[u8]) {
+        let Some(start) = Arc::make_mut(&mut self.counts).add(key) else { return };
+        let (block, _) = self.counts.block(&start).expect("the new key's block starts there");
+        if block.count.keys == Some(1) {
+            self.among_deleted.push(start);
+        } else {
+            self.uncounted.push(start);
+        }
+    }
+
     /// Counts the keys that a revision has created and deleted.
     pub(super) fn count_changes(&mut self, events: &RevisionEvents) {
         for event in &events.events {
             match creates(event) {
-                Some(true) => {
-                    let grown = Arc::make_mut(&mut self.counts).add(event.event.key());
-                    self.uncounted.extend(grown);
-                }
+                Some(true) => self.count_new_key(event.event.key()),
                 Some(false) if !self.has_fault(KeySpaceFault::CountDeletedKeys) => {
                     Arc::make_mut(&mut self.counts).subtract(event.event.key());
                 }

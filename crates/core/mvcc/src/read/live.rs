@@ -4,7 +4,7 @@ use crate::layout::{Layout, VersionRecord, last_of_stem};
 use crate::{Fatal, KEY_BYTES_MAX, KeyRange, KeyValue, Revision};
 use bytes::Bytes;
 use std::ops::Bound;
-use synod_storage::{EngineError, KeyBounds, Scan, View};
+use synod_storage::{Direction, EngineError, KeyBounds, ScanWithRemoved, View};
 
 /// A key value that was found but not decoded yet.
 pub(crate) struct LiveRecord {
@@ -32,7 +32,7 @@ pub(crate) struct LiveKeys<'a> {
     view: &'a dyn View,
     layout: &'a Layout,
     /// `None` until the first record is needed.
-    scan: Option<Scan<'a>>,
+    scan: Option<ScanWithRemoved<'a>>,
     scan_end: Bound<Bytes>,
     /// The end of the part that is being read.
     end: Bound<Bytes>,
@@ -45,8 +45,8 @@ pub(crate) struct LiveKeys<'a> {
     eager_seeks: u32,
 }
 
-/// What the engine returns for a key.
-type Record = Result<(Bytes, Bytes), EngineError>;
+/// What the engine returns for a key. A version that garbage collection has removed has no value.
+type Record = Result<(Bytes, Option<Bytes>), EngineError>;
 
 impl<'a> LiveKeys<'a> {
     /// Reads nothing until [`LiveKeys::go_on_with`] names a part of the range.
@@ -91,7 +91,8 @@ impl<'a> LiveKeys<'a> {
     }
 
     fn seek(&mut self, target: Bound<Bytes>) {
-        self.scan = Some(self.view.scan((target, self.scan_end.clone())));
+        let bounds = (target, self.scan_end.clone());
+        self.scan = Some(self.view.scan_with_removed(bounds, Direction::Ascending));
     }
 
     /// The next record of the part that is being read.
@@ -117,7 +118,7 @@ impl<'a> LiveKeys<'a> {
     }
 
     /// The record, if it is its key's version at the revision and not a tombstone.
-    fn visit(&mut self, key: &Bytes, value: Bytes) -> Result<Option<LiveRecord>, Fatal> {
+    fn visit(&mut self, key: &Bytes, value: Option<Bytes>) -> Result<Option<LiveRecord>, Fatal> {
         let (stem, revision) = Layout::split_version(key)?;
         if stem == self.decided {
             self.pass_over(|| Bound::Excluded(last_of_stem(&stem)));
@@ -129,6 +130,8 @@ impl<'a> LiveKeys<'a> {
             return Ok(None);
         }
         self.steps = 0;
+        // A removed version says nothing about the older ones.
+        let Some(value) = value else { return Ok(None) };
         self.decided = stem.clone();
         let record = VersionRecord::new(value)?;
         Ok((!record.is_tombstone()).then_some(LiveRecord { stem, revision, record }))

@@ -7,6 +7,7 @@ use crate::layout::{Layout, VersionRecord};
 use crate::{Fatal, KeyRange, Revision};
 use bytes::Bytes;
 use std::ops::Range;
+use synod_storage::Direction;
 
 impl Reader {
     /// Shows the keys that a range has at a revision, for as long as the function returns `true`. Ignores intents.
@@ -42,7 +43,8 @@ impl Reader {
         at: Revision,
         goes_on: &mut GoesOn<'_>,
     ) -> Result<Option<Bytes>, Fatal> {
-        let records = self.view().scan_back(self.layout().versions_of(&keys.clone().into()));
+        let versions = self.layout().versions_of(&keys.clone().into());
+        let records = self.view().scan_with_removed(versions, Direction::Descending);
         let mut records = records.map(|found| {
             let (key, record) = found?;
             Layout::split_version(&key).map(|(stem, revision)| (stem, revision, record))
@@ -57,7 +59,7 @@ impl Reader {
                     let found = newest_at(self.view(), self.layout(), &key, at)?;
                     return Ok(found.is_none_or(|it| goes_on(&it)).then_some(key));
                 }
-                if revision <= at {
+                if let Some(record) = record.filter(|_| revision <= at) {
                     newest = Some((revision, VersionRecord::new(record)?));
                 }
                 next = records.next().transpose()?;

@@ -3,17 +3,19 @@
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
 use crate::common;
-use crate::common::recorder::Recorder;
+use crate::common::recorder::{Recorder, kind_of};
 use crate::common::rig::{Rig, Step, same};
 use crate::common::store::Store;
 use bytes::Bytes;
 use proptest::collection::vec;
 use proptest::prelude::*;
+use std::ops::Bound;
 use std::sync::Arc;
 use synod_mvcc::{
     Command, Delete, GarbageCollection, KeyCounting, KeyRange, KeySpaceOptions, KeyValue, Put,
     Range, RangeEnd, RangeReply, Reader, Revision,
 };
+use synod_storage::{Engine, WriteBatch};
 
 fn key(number: u32) -> Bytes {
     Bytes::from(format!("{number:05}"))
@@ -243,6 +245,82 @@ fn after_a_restart_deleted_keys_are_found_by_counting() {
     let (counted, steps) = page(&engine, &store, 0, 0);
     assert_eq!(counted, reply);
     assert!(steps < 1000, "{steps}");
+}
+
+/// Compacts all history, and removes it. The engine still has to step over what was removed.
+fn remove_history(store: &mut Store) {
+    let revision = store.apply(&put(99_999)).revision;
+    store.apply(&Command::Compact { revision });
+    while store.space.collect_garbage(1000).unwrap() == GarbageCollection::More {}
+}
+
+#[test]
+fn reads_seek_past_the_removed_history_of_a_key() {
+    let engine = Recorder::default();
+    let mut store = Store::on(Arc::new(engine.clone()));
+    for number in (0..10).chain([5; 5000]) {
+        store.apply(&put(number));
+    }
+    remove_history(&mut store);
+    let (reply, steps) = page(&engine, &store, 0, 0);
+    assert_eq!((reply.count, reply.keys[5].version), (10, 5001));
+    assert!(steps < 50, "{steps}");
+    let found = walk(&store.reader(), &Range::of(within(0, 10)), true, 10).unwrap();
+    assert!(found.iter().rev().eq(&reply.keys));
+    let steps = engine.take_items();
+    assert!(steps < 50, "{steps}");
+}
+
+#[test]
+fn a_page_among_many_removed_keys_steps_over_few_of_them() {
+    for spare_blocks in [0, 1000] {
+        let (engine, mut store) = with_deleted(spare_blocks);
+        remove_history(&mut store);
+        (100..105).for_each(|number| _ = store.apply(&put(number)));
+        count(&mut store);
+        let (reply, steps) = page(&engine, &store, 101, 0);
+        assert_eq!((reply.keys.len(), reply.count), (4, 4));
+        assert!(steps < 5 * BLOCK_KEYS, "{steps} with {spare_blocks} spare blocks");
+    }
+}
+
+#[test]
+fn new_keys_are_separated_from_many_deleted_ones_without_other_counting() {
+    let (engine, mut store) = with_deleted(0);
+    let mut created = 0;
+    for batch_keys in [1, 1, 300, 1, 70, 1] {
+        (created..created + batch_keys).for_each(|number| _ = store.apply(&put(number)));
+        created += batch_keys;
+        engine.take_items();
+        while store.space.count_keys_among_deleted(100).unwrap() == KeyCounting::More {}
+        let steps = engine.take_items();
+        assert!(steps < 4 * batch_keys as usize + 200, "{steps} for {batch_keys} new keys");
+        let (reply, steps) = page(&engine, &store, created - 1, 0);
+        assert_eq!(reply.count, 1);
+        assert!(steps < 5 * BLOCK_KEYS, "{steps} after {created} keys");
+    }
+}
+
+/// Garbage collection removes older versions first, but reads do not rely on that.
+#[test]
+fn a_removed_version_hides_no_older_one() {
+    let engine = Recorder::default();
+    let mut store = Store::on(Arc::new(engine.clone()));
+    for _ in 0..3 {
+        store.apply(&put(1));
+    }
+    let view = engine.view();
+    let mut stored = view.scan_keys((Bound::Unbounded, Bound::Unbounded)).map(Result::unwrap);
+    let newest = stored.find(|it| kind_of(it) == "version").unwrap();
+    let mut batch = WriteBatch::default();
+    batch.remove(newest);
+    engine.write(batch).unwrap();
+    let mut store = store.restart();
+    while store.space.count_keys(1).unwrap() == KeyCounting::More {}
+    assert_eq!(store.reader().key_count(), Some(1));
+    let (reply, _) = page(&engine, &store, 0, 0);
+    assert_eq!((reply.count, reply.keys[0].version), (1, 2));
+    assert_eq!(walk(&store.reader(), &Range::of(within(0, 10)), true, 10), Some(reply.keys));
 }
 
 /// A key space whose history has a digest, with so many keys.
