@@ -274,11 +274,7 @@ impl StateMachine {
                 threads.requests.finish(request, behind);
             }
         }
-        for _ in 0..SEPARATING_ROUNDS_MAX {
-            if !self.count_with(KeySpace::count_keys_among_deleted)? {
-                break;
-            }
-        }
+        self.count_with(|it| it.count_keys_among_deleted(SEPARATING_ROUNDS_MAX, BACKGROUND_STEPS))?;
         self.publish(threads, &mut results)
     }
 
@@ -362,7 +358,8 @@ impl StateMachine {
             return Ok(true);
         }
         self.report_removed_history();
-        let more = self.count_with(KeySpace::count_keys)?;
+        let counted = self.count_with(|it| it.count_keys(BACKGROUND_STEPS))?;
+        let more = counted == Some(KeyCounting::More);
         if self.is_counting && !more {
             // Reads gain from the counts at once.
             self.refresh();
@@ -371,17 +368,17 @@ impl StateMachine {
         Ok(more)
     }
 
-    /// Takes a step of counting keys. Returns whether keys are left to count.
-    fn count_with(
+    /// Counts keys with `count`. Returns `None` once that has met damage.
+    fn count_with<T>(
         &mut self,
-        step: fn(&mut KeySpace, usize) -> Result<KeyCounting, Fatal>,
-    ) -> Result<bool, Fatal> {
+        count: impl FnOnce(&mut KeySpace) -> Result<T, Fatal>,
+    ) -> Result<Option<T>, Fatal> {
         if self.cannot_count {
-            return Ok(false);
+            return Ok(None);
         }
-        let counted = step(&mut self.key_space, BACKGROUND_STEPS);
+        let counted = count(&mut self.key_space);
         self.cannot_count = counted.is_err() && self.engine.damage().is_some();
-        Ok(!self.cannot_count && counted? == KeyCounting::More)
+        if self.cannot_count { Ok(None) } else { counted.map(Some) }
     }
 
     /// Answers the requests that wait for the end of the garbage collection.

@@ -23,34 +23,48 @@ pub enum KeyCounting {
     More,
 }
 
+/// How much one step of counting may read.
+#[derive(Clone, Copy)]
+struct Budget {
+    records_max: usize,
+    /// Whether the step rather counts nothing than reads more. Otherwise it counts at least one key, for which it may have to
+    /// read any number of removed versions.
+    is_strict: bool,
+}
+
 impl KeySpace {
-    /// Counts keys after a start, and splits blocks that have grown. Reads up to `records_max`
-    /// records. The host calls it between entries, with a budget that keeps the pause short.
+    /// Counts keys after a start, and splits blocks that have grown. Reads up to `records_max` records, but at least one key with
+    /// its removed versions. The host calls it between entries, with a budget that keeps the pause short.
     pub fn count_keys(&mut self, records_max: usize) -> Result<KeyCounting, Fatal> {
-        if !self.among_deleted.is_empty() {
-            self.count_keys_among_deleted(records_max)?;
-            return Ok(KeyCounting::More);
-        }
+        self.uncounted.append(&mut self.among_deleted);
         let Some(start) = self.uncounted.pop() else {
             self.key_filter.complete();
             return Ok(KeyCounting::Done);
         };
-        let rest = self.count_block(start, records_max)?;
+        let rest = self.count_block(start, Budget { records_max, is_strict: false })?;
         self.uncounted.extend(rest);
         Ok(KeyCounting::More)
     }
 
-    /// The part of [`KeySpace::count_keys`] that separates new keys from the many deleted ones behind them. The host also calls
-    /// it before it publishes a reader, whose reads would otherwise step over all of those. Free if there are none.
-    pub fn count_keys_among_deleted(&mut self, records_max: usize) -> Result<KeyCounting, Fatal> {
-        let Some(start) = self.among_deleted.pop() else { return Ok(KeyCounting::Done) };
-        let rest = self.count_block(start, records_max)?;
-        self.among_deleted.extend(rest);
-        Ok(KeyCounting::More)
+    /// Separates new keys from the many deleted ones behind them, in up to `steps_max` steps of `records_max` records. The rest is
+    /// left to [`KeySpace::count_keys`]. The host calls it before it publishes a reader, whose reads would otherwise step over all
+    /// of those keys. Free if there are none.
+    pub fn count_keys_among_deleted(
+        &mut self,
+        steps_max: usize,
+        records_max: usize,
+    ) -> Result<(), Fatal> {
+        for _ in 0..steps_max {
+            let Some(start) = self.among_deleted.pop() else { break };
+            let rest = self.count_block(start, Budget { records_max, is_strict: true })?;
+            self.among_deleted.extend(rest);
+        }
+        self.uncounted.append(&mut self.among_deleted);
+        Ok(())
     }
 
     /// Counts the first part of a block. Returns the start of the rest, if that is to be counted, too.
-    fn count_block(&mut self, start: Bytes, records_max: usize) -> Result<Option<Bytes>, Fatal> {
+    fn count_block(&mut self, start: Bytes, budget: Budget) -> Result<Option<Bytes>, Fatal> {
         // The block may have been joined with others since.
         let Some((block, end)) = self.counts.block(&start) else { return Ok(None) };
         if !self.counts.needs_scan(block.count) {
@@ -59,7 +73,7 @@ impl KeySpace {
         let end = end.map_or(RangeEnd::Unbounded, |end| RangeEnd::Before(end.clone()));
         let range = KeyRange { start, end };
         let mut filter = std::mem::replace(&mut self.key_filter, KeyFilter::to_fill());
-        let blocks = self.split(&range, block, records_max, &mut filter);
+        let blocks = self.split(&range, block, budget, &mut filter);
         self.key_filter = filter;
         let blocks = blocks?;
         let rest = blocks.last().filter(|rest| self.counts.needs_scan(rest.count));
@@ -73,7 +87,7 @@ impl KeySpace {
         &self,
         range: &KeyRange,
         mut rest: Block,
-        records_max: usize,
+        budget: Budget,
         filter: &mut KeyFilter,
     ) -> Result<Vec<Block>, Fatal> {
         let view = self.engine.view();
@@ -88,7 +102,11 @@ impl KeySpace {
         while let Some((read, record)) = records.next() {
             let (key, value) = record?;
             let (stem, _) = Layout::split_version(&key)?;
-            if read >= records_max && !last.is_empty() {
+            let is_spent = read >= budget.records_max;
+            if is_spent && last.is_empty() && budget.is_strict {
+                return Ok(vec![rest]);
+            }
+            if is_spent && !last.is_empty() {
                 push(&mut blocks, block);
                 rest.start = after(&Layout::user_key_of_stem(&last)?);
                 blocks.push(rest);

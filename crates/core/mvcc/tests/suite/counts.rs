@@ -292,13 +292,36 @@ fn new_keys_are_separated_from_many_deleted_ones_without_other_counting() {
         (created..created + batch_keys).for_each(|number| _ = store.apply(&put(number)));
         created += batch_keys;
         engine.take_items();
-        while store.space.count_keys_among_deleted(100).unwrap() == KeyCounting::More {}
+        store.space.count_keys_among_deleted(10, 100).unwrap();
         let steps = engine.take_items();
         assert!(steps < 4 * batch_keys as usize + 200, "{steps} for {batch_keys} new keys");
         let (reply, steps) = page(&engine, &store, created - 1, 0);
         assert_eq!(reply.count, 1);
         assert!(steps < 5 * BLOCK_KEYS, "{steps} after {created} keys");
     }
+}
+
+#[test]
+fn separating_new_keys_keeps_its_budget_and_leaves_the_rest_to_counting() {
+    let (engine, mut store) = with_deleted(0);
+    for _ in 0..5000 {
+        store.apply(&put(20));
+    }
+    store.apply(&delete(20, 1));
+    remove_history(&mut store);
+    for number in [10, DELETED - 10] {
+        store.apply(&put(number));
+    }
+    for steps_max in [1100, 0] {
+        engine.take_items();
+        store.space.count_keys_among_deleted(10, 100).unwrap();
+        let steps = engine.take_items();
+        assert!(steps <= steps_max, "{steps}");
+    }
+    count(&mut store);
+    let (reply, steps) = page(&engine, &store, 1000, 0);
+    assert_eq!(reply.count, 1);
+    assert!(steps < 5 * BLOCK_KEYS, "{steps}");
 }
 
 /// Garbage collection removes older versions first, but reads do not rely on that.
