@@ -21,6 +21,18 @@ pub enum Feature {
     RevisionFloor,
     /// One stream for all calls to a service of a member.
     SharedCalls,
+    /// Settings of topics, buckets and tables that are stored only to be reported back, and the newer versions of Kafka's calls.
+    ReportedSettings,
+    /// Bucket policies with tags, the delimiter, or every resource.
+    PolicyElements,
+    /// The index by which a bucket counts shared bytes once, and uploads that become encrypted after their start.
+    SharedPieces,
+    /// The channel of a feed's creator, in the feed's record.
+    FeedChannel,
+    /// Streams of tables that count in their quota, and have sequence numbers of their own.
+    StreamQuota,
+    /// Offsets in commits that name the incarnation of their topic.
+    OffsetTopicId,
 }
 
 impl Feature {
@@ -33,7 +45,13 @@ impl Feature {
             | Self::UploadExpiry
             | Self::GuardedRestore
             | Self::RevisionFloor
-            | Self::SharedCalls => after_the_minimum::<6>(),
+            | Self::SharedCalls
+            | Self::ReportedSettings
+            | Self::PolicyElements
+            | Self::SharedPieces
+            | Self::FeedChannel
+            | Self::StreamQuota
+            | Self::OffsetTopicId => after_the_minimum::<6>(),
         }
     }
 }
