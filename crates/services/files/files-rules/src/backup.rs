@@ -45,13 +45,16 @@ impl Saved {
     pub fn value(&self) -> Bytes {
         match self {
             Self::Bucket(bucket, documents) => {
-                let [cors, others @ ..] =
+                let [cors, others @ .., location] =
                     Document::ALL.map(|it| documents.get(&it).map_or(&[][..], |it| it));
                 let mut out = Writer::new();
                 out.varint(bucket.created_ms).bytes(cors);
                 if self.needs_version_4() {
                     write_settings(&mut out, bucket.settings);
                     others.into_iter().fold(&mut out, Writer::bytes);
+                }
+                if !location.is_empty() {
+                    out.bytes(location);
                 }
                 out.into_bytes()
             }
@@ -87,6 +90,20 @@ impl Saved {
         let name =
             name.filter(|name| keys::version(name, object.version) == key && size == object.size);
         Ok(Self::Object(name.ok_or(invalid)?, object))
+    }
+
+    /// Whether it is a bucket with a setting that members before cluster version 6 cannot read.
+    #[must_use]
+    pub fn has_settings_of_version_6(&self) -> bool {
+        let Self::Bucket(bucket, documents) = self else { return false };
+        let is_new = |(kind, text): (&Document, &Bytes)| match kind {
+            Document::Policy => crate::Policy::read(text.clone(), &bucket.name).needs_version_6(),
+            Document::Lifecycle => crate::Lifecycle::decode(text)
+                .is_ok_and(|rules| rules.0.iter().any(|rule| rule.has_needless_and)),
+            Document::Location => true,
+            Document::Cors | Document::Tags => false,
+        };
+        bucket.settings.has_bucket_key || documents.iter().any(is_new)
     }
 
     /// Whether a release without cluster version 4 would restore it in part, or not at all.

@@ -30,11 +30,37 @@ pub enum BucketChange {
     Lock(Option<DefaultRetention>),
     /// See [`Settings::encrypts`].
     Encryption(bool),
+    /// Sets [`Settings::encrypts`] and [`Settings::has_bucket_key`].
+    EncryptionWithBucketKey,
     /// See [`Settings::quota_bytes`].
     Quota(Option<u64>),
 }
 
+/// What a bucket is created with.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct NewBucket {
+    /// Whether it has versioning and object lock.
+    pub has_lock: bool,
+    /// See [`Document::Tags`].
+    pub tags: Option<Bytes>,
+    /// See [`Document::Location`].
+    pub location: Option<Bytes>,
+}
+
 impl BucketChange {
+    /// The change without what is only reported back, which members before cluster version 6 cannot read.
+    #[must_use]
+    pub fn without_reported_settings(mut self) -> Self {
+        match &mut self {
+            Self::EncryptionWithBucketKey => return Self::Encryption(true),
+            Self::Lifecycle(Some(Lifecycle(rules))) => {
+                rules.iter_mut().for_each(|rule| rule.has_needless_and = false);
+            }
+            _ => {}
+        }
+        self
+    }
+
     /// What the caller must be allowed.
     #[must_use]
     pub fn action(&self) -> Action {
@@ -48,7 +74,7 @@ impl BucketChange {
             Self::Block(_) => Action::PUT_PUBLIC_ACCESS_BLOCK,
             Self::PublicAcl(_) => Action::PUT_BUCKET_ACL,
             Self::Lock(_) => Action::PUT_LOCK_CONFIGURATION,
-            Self::Encryption(_) => Action::PUT_ENCRYPTION,
+            Self::Encryption(_) | Self::EncryptionWithBucketKey => Action::PUT_ENCRYPTION,
             Self::Quota(_) => Action::ROOT,
         }
     }
@@ -85,7 +111,10 @@ impl BucketChange {
                 return Err(Refusal::LockNeedsVersioning);
             }
             Self::Lock(default_retention) => Settings { has_lock: true, default_retention, ..old },
-            Self::Encryption(encrypts) => Settings { encrypts, ..old },
+            Self::Encryption(encrypts) => Settings { encrypts, has_bucket_key: false, ..old },
+            Self::EncryptionWithBucketKey => {
+                Settings { encrypts: true, has_bucket_key: true, ..old }
+            }
             Self::Quota(quota_bytes) => Settings { quota_bytes, ..old },
         })
     }
@@ -109,19 +138,17 @@ impl State {
     /// # Errors
     /// [`Refusal::InvalidBucketName`] or [`Refusal::TooManyBuckets`].
     pub fn create_bucket(&self, name: &str, now: Now) -> Result<Decision<()>, Error> {
-        self.create_bucket_with(name, false, None, now)
+        self.create_bucket_with(name, NewBucket::default(), now)
     }
 
-    /// Creates a bucket in one entry: if `has_lock`, with versioning and object lock, and with a [`Document::Tags`]. A bucket that
-    /// exists only gets the tags.
+    /// Creates a bucket with its settings in one entry. A bucket that exists only gets the tags.
     ///
     /// # Errors
     /// As [`State::create_bucket`], and [`Refusal::ExistsWithoutLock`] or [`Refusal::MetadataTooLarge`].
     pub fn create_bucket_with(
         &self,
         name: &str,
-        has_lock: bool,
-        tags: Option<Bytes>,
+        NewBucket { has_lock, tags, location }: NewBucket,
         now: Now,
     ) -> Result<Decision<()>, Error> {
         if let Some(existing) = self.find_bucket(name)? {
@@ -137,8 +164,10 @@ impl State {
         let settings = Settings { versioning, has_lock, ..Settings::default() };
         let entry = Entry::putting(self, keys::bucket(name), self.new_bucket(name, settings, now)?);
         let mut entry = entry.needing([Action::CREATE_BUCKET.in_bucket(name)]);
-        if tags.is_some() {
-            entry = with_document(entry, name, Document::Tags, tags)?;
+        for (kind, text) in [(Document::Tags, tags), (Document::Location, location)] {
+            if text.is_some() {
+                entry = with_document(entry, name, kind, text)?;
+            }
         }
         Ok(Decision::Propose(entry, ()))
     }

@@ -13,6 +13,9 @@ use synod_codec::{DecodeError, Reader, Writer};
 /// The format version of every record.
 const VERSION: u8 = 1;
 
+/// The default encryption of a bucket with [`Settings::has_bucket_key`], from cluster version 6 on.
+const BUCKET_KEY_TAG: u8 = 2;
+
 /// The first byte of an [`Arrival`], which precedes the version.
 const ARRIVAL_TAG: u8 = 2;
 
@@ -200,7 +203,9 @@ pub(crate) fn write_settings(out: &mut Writer, settings: Settings) {
     if let Some(DefaultRetention { mode, count, is_in_years }) = settings.default_retention {
         out.u8(mode as u8).u32(count).bool(is_in_years);
     }
-    write_number(out.bool(settings.encrypts), settings.quota_bytes);
+    let encryption =
+        if settings.has_bucket_key { BUCKET_KEY_TAG } else { settings.encrypts.into() };
+    write_number(out.u8(encryption), settings.quota_bytes);
 }
 
 pub(crate) fn read_settings(fields: &mut Reader) -> Result<Settings, DecodeError> {
@@ -208,7 +213,7 @@ pub(crate) fn read_settings(fields: &mut Reader) -> Result<Settings, DecodeError
     let versioning = [Versioning::Never, Versioning::Enabled, Versioning::Suspended]
         .into_iter()
         .find(|it| *it as u8 == tag);
-    Ok(Settings {
+    let settings = Settings {
         versioning: versioning.ok_or(DecodeError::UnknownTag("versioning", tag.into()))?,
         block: optional(fields, |it| {
             let (refuses_acls, ignores_acls) = (it.bool()?, it.bool()?);
@@ -226,9 +231,16 @@ pub(crate) fn read_settings(fields: &mut Reader) -> Result<Settings, DecodeError
         default_retention: optional(fields, |it| {
             Ok(DefaultRetention { mode: read_mode(it)?, count: it.u32()?, is_in_years: it.bool()? })
         })?,
-        encrypts: fields.bool()?,
-        quota_bytes: optional(fields, Reader::varint)?,
-    })
+        ..Settings::default()
+    };
+    let (encrypts, has_bucket_key) = match fields.u8()? {
+        0 => (false, false),
+        1 => (true, false),
+        BUCKET_KEY_TAG => (true, true),
+        tag => return Err(DecodeError::UnknownTag("default encryption", tag.into())),
+    };
+    let quota_bytes = optional(fields, Reader::varint)?;
+    Ok(Settings { encrypts, has_bucket_key, quota_bytes, ..settings })
 }
 
 fn write_properties(out: &mut Writer, properties: &Properties) {

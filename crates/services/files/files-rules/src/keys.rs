@@ -31,6 +31,7 @@ pub(crate) fn document(kind: Document, bucket: &str) -> Bytes {
     let kind = match kind {
         Document::Policy => b"a",
         Document::Cors => b"c",
+        Document::Location => b"e",
         Document::Tags => b"g",
         Document::Lifecycle => LIFECYCLES,
     };

@@ -64,7 +64,7 @@ mod versions;
 mod write;
 
 pub use backup::{Documents, Saved};
-pub use buckets::BucketChange;
+pub use buckets::{BucketChange, NewBucket};
 pub use check::RecordCheck;
 pub use checksum::{Algorithm, Checksum, ChecksumHasher, ChecksumType, Digests, Hasher, md5};
 pub use compare::{Comparison, Finding, Span};
@@ -90,7 +90,7 @@ pub use properties::{Mode, ObjectChange, Properties, Retention, Tags};
 pub use receipts::Receipt;
 pub use records::{Bucket, Etag, Headers, Object, Piece, Run, Upload, check_headers};
 pub use restore::{Progress, RestoreScope, Survey};
-pub use rights::{Action, Principal, Right, Source};
+pub use rights::{Action, Principal, Right, RightTags, Source};
 pub use service::FILES;
 pub use settings::{DefaultRetention, Document, PublicAccessBlock, Settings, Versioning};
 pub use state::{Counts, State};

@@ -23,6 +23,9 @@ pub struct Rule {
     pub prefix: Option<String>,
     /// Whether the client has named the prefix in S3's old form, without a filter.
     pub has_bare_prefix: bool,
+    /// Whether the client has put fewer than two conditions into S3's `And`. Needs cluster version 6.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_needless_and: bool,
     /// The tags that a version must have.
     pub tags: Tags,
     /// A size that a version must exceed.

@@ -1,15 +1,23 @@
 //! Bucket policies, in a subset of AWS's policy language. What lies outside of it is refused by name.
+//!
+//! # Invariants
+//! Only [`Policy::parse`] validates. A stored policy is read without that, so a stricter rule never locks a bucket.
 
 mod condition;
+mod condition_text;
+mod moved_tags;
 mod network;
 mod revocation;
+mod stored;
 
-pub(crate) use condition::Requester;
+pub(crate) use condition::{Facts, Requester};
+pub(crate) use moved_tags::MovedTags;
 
 use crate::limits::POLICY_BYTES_MAX;
 use crate::{Action, Right};
 use bytes::Bytes;
-use condition::{Condition, ConditionText, Truth, USER_VARIABLE, with_known_variables};
+use condition::{Condition, TagKey, Truth, USER_VARIABLE};
+use condition_text::{ConditionText, with_known_variables};
 use serde::Deserialize;
 use serde::de::value::{MapAccessDeserializer, SeqAccessDeserializer, StrDeserializer};
 use serde::de::{self, Deserializer, MapAccess, SeqAccess, Visitor};
@@ -18,14 +26,17 @@ use std::fmt;
 
 const RESOURCE_START: &str = "arn:aws:s3:::";
 
-/// A policy that was checked for its bucket. The default one has no statement.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
+/// Why a policy with a clear meaning is not accepted, for people.
+type Objections = Vec<String>;
+
+/// The policy of a bucket.
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Policy {
     text: Bytes,
     statements: Vec<Statement>,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 struct Statement {
     allows: bool,
     /// Names of users; `*` for everybody.
@@ -35,6 +46,8 @@ struct Statement {
     is_on_bucket: bool,
     /// Patterns of keys, which may have the user's name as a variable.
     keys: Vec<String>,
+    /// Whether a resource has a wildcard in the place of the bucket.
+    is_on_any_bucket: bool,
     /// All of them must hold.
     conditions: Vec<Condition>,
 }
@@ -105,25 +118,54 @@ impl<'a, T: Deserialize<'a>> Visitor<'a> for OneOrMore<T> {
 }
 
 impl Policy {
+    /// Parses and validates a new policy.
+    ///
     /// # Errors
     /// What is wrong or not supported, for people.
     pub fn parse(text: Bytes, bucket: &str) -> Result<Self, String> {
         if text.len() > POLICY_BYTES_MAX {
             return Err(format!("it has more than {POLICY_BYTES_MAX} bytes"));
         }
-        let policy: PolicyText = serde_json::from_slice(&text).map_err(|error| {
-            error.to_string().replace("unknown field", "Synod does not support the element")
-        })?;
-        if policy.version.is_some_and(|it| !["2012-10-17", "2008-10-17"].contains(&it.as_str())) {
-            return Err("Version must be 2012-10-17".into());
-        }
-        let statements = policy
-            .statement
-            .0
-            .into_iter()
-            .map(|it| Statement::of(it, bucket))
-            .collect::<Result<_, _>>()?;
-        Ok(Self { text, statements })
+        let mut objections = Objections::new();
+        let statements = statements(&text, bucket, &mut objections)?;
+        objections.into_iter().next().map_or(Ok(Self { text, statements }), Err)
+    }
+
+    /// Parses a stored policy. One that cannot be understood denies everything, which still lets `root` replace it.
+    #[must_use]
+    pub fn read(text: Bytes, bucket: &str) -> Self {
+        let statements = statements(&text, bucket, &mut Objections::new());
+        Self { statements: statements.unwrap_or_else(|_| vec![Statement::denying_all()]), text }
+    }
+
+    /// Whether it has an element that members before cluster version 6 cannot read.
+    #[must_use]
+    pub fn needs_version_6(&self) -> bool {
+        self.statements.iter().any(|statement| statement.is_on_any_bucket)
+            || self.conditions().any(Condition::needs_version_6)
+    }
+
+    fn conditions(&self) -> impl Iterator<Item = &Condition> {
+        self.statements.iter().flat_map(|statement| &statement.conditions)
+    }
+
+    fn tag_keys(&self) -> impl Iterator<Item = &TagKey> {
+        self.conditions().filter_map(Condition::tag_key)
+    }
+
+    fn reads_tags(&self) -> bool {
+        self.tag_keys().next().is_some()
+    }
+
+    pub(crate) fn reads_existing_tags(&self) -> bool {
+        self.tag_keys().any(|key| matches!(key, TagKey::Existing(_)))
+    }
+
+    /// Whether a condition depends on the value of a tag.
+    fn reads_tag(&self, name: &str) -> bool {
+        self.tag_keys().any(
+            |key| matches!(key, TagKey::Existing(read) | TagKey::Requested(read) if read == name),
+        )
     }
 
     pub(crate) fn text(&self) -> Bytes {
@@ -141,70 +183,146 @@ impl Policy {
         self.statements.iter().any(|it| it.allows && it.names("*"))
     }
 
-    /// The policy for the steps that a node takes for a client whose rights it has checked. They have no user or channel, so
-    /// every condition on those would deny them.
-    pub(crate) fn for_node(mut self) -> Self {
-        self.statements.retain(|statement| !statement.depends_on_requester());
-        self
+    /// The statements that apply to a requester. The steps that a node takes for a client whose rights it has checked have no
+    /// user, channel or tags, so every condition on those would deny them.
+    fn binding(&self, requester: Requester<'_>) -> impl Iterator<Item = &Statement> {
+        let is_node = requester.is_node;
+        self.statements.iter().filter(move |it| !(is_node && it.depends_on_request()))
     }
 
     /// Whether it denies any part of a right.
-    pub(crate) fn denies(&self, requester: Requester<'_>, right: &Right) -> bool {
+    pub(crate) fn denies(&self, requester: Requester<'_>, right: &Right, facts: Facts<'_>) -> bool {
         let is_meant =
             |it: &Statement| it.names("*") || requester.user.is_some_and(|user| it.names(user));
-        let mut statements = self.statements.iter().filter(|it| !it.allows && is_meant(it));
         // A role allows both forms of an action, so naming a version must not get past the denial of the plain one.
-        let plain = right.version.map(|_| Right { version: None, ..right.clone() });
+        let has_action =
+            |it: &Statement| it.has_action(right.action.name) || it.names_action(right);
+        let mut statements = self.binding(requester).filter(|it| !it.allows && is_meant(it));
         right.action != Action::SEE
-            && statements
-                .any(|it| plain.iter().chain([right]).any(|right| it.applies_to(requester, right)))
+            && statements.any(|it| has_action(it) && it.applies_to(requester, right, facts))
     }
 
     /// Whether a statement for `principal`, which is a user's name or `*`, allows all of a right.
-    pub(crate) fn allows(&self, principal: &str, requester: Requester<'_>, right: &Right) -> bool {
-        let mut statements = self.statements.iter().filter(|it| it.allows && it.names(principal));
+    pub(crate) fn allows(
+        &self,
+        principal: &str,
+        requester: Requester<'_>,
+        right: &Right,
+        facts: Facts<'_>,
+    ) -> bool {
+        let mut statements = self.binding(requester).filter(|it| it.allows && it.names(principal));
         if right.action == Action::SEE {
             return statements.any(|it| it.shows(requester, &right.key));
         }
-        statements.any(|it| it.applies_to(requester, right))
+        statements.any(|it| it.names_action(right) && it.applies_to(requester, right, facts))
     }
 }
 
+fn statements(
+    text: &[u8],
+    bucket: &str,
+    objections: &mut Objections,
+) -> Result<Vec<Statement>, String> {
+    let policy: PolicyText = serde_json::from_slice(text).map_err(|error| {
+        error.to_string().replace("unknown field", "Synod does not support the element")
+    })?;
+    if policy.version.is_some_and(|it| !["2012-10-17", "2008-10-17"].contains(&it.as_str())) {
+        objections.push("Version must be 2012-10-17".into());
+    }
+    policy.statement.0.into_iter().map(|text| Statement::of(text, bucket, objections)).collect()
+}
+
 impl Statement {
-    fn of(text: StatementText, bucket: &str) -> Result<Self, String> {
+    fn of(text: StatementText, bucket: &str, objections: &mut Objections) -> Result<Self, String> {
         let mut statement = Self {
             allows: text.effect == Effect::Allow,
             users: users(text.principal)?,
-            actions: text.action.0.iter().map(|it| action(it)).collect::<Result<_, _>>()?,
-            is_on_bucket: false,
-            keys: Vec::new(),
-            conditions: text.condition.parse()?,
+            conditions: text.condition.parse(objections)?,
+            ..Self::default()
         };
-        for resource in with_known_variables(text.resource)? {
-            match resource.strip_prefix(RESOURCE_START).and_then(|it| it.strip_prefix(bucket)) {
-                Some("") => statement.is_on_bucket = true,
-                Some(rest) if rest.starts_with('/') => statement.keys.push(rest[1..].to_owned()),
-                _ => {
-                    return Err(format!(
-                        "the resource {resource:?} is neither {RESOURCE_START}{bucket} nor {RESOURCE_START}{bucket}/PATTERN"
-                    ));
-                }
+        for name in &text.action.0 {
+            match action(name) {
+                Ok(pattern) => statement.actions.push(pattern),
+                Err(objection) => objections.push(objection),
             }
         }
-        let has_prefix = statement.conditions.iter().any(|it| matches!(it, Condition::Prefix(_)));
-        let has_resource = |it: &Action| match it.is_on_objects {
-            true => !statement.keys.is_empty() && !has_prefix,
-            false => statement.is_on_bucket,
+        for resource in with_known_variables(text.resource)? {
+            if !statement.add_resource(&resource, bucket) {
+                objections.push(format!(
+                    "the resource {resource:?} is none of *, {RESOURCE_START}{bucket} and {RESOURCE_START}{bucket}/PATTERN"
+                ));
+            }
+        }
+        objections.extend(statement.lack_of_effect(bucket));
+        Ok(statement)
+    }
+
+    fn denying_all() -> Self {
+        let all = vec!["*".to_owned()];
+        Self {
+            users: all.clone(),
+            actions: all.clone(),
+            is_on_bucket: true,
+            keys: all,
+            ..Self::default()
+        }
+    }
+
+    /// Returns whether the resource is in the bucket.
+    fn add_resource(&mut self, resource: &str, bucket: &str) -> bool {
+        let Some(path) = resource.strip_prefix(RESOURCE_START).or((resource == "*").then_some("*"))
+        else {
+            return false;
+        };
+        match path.split_once('/') {
+            None if path == bucket => self.is_on_bucket = true,
+            None if path == "*" => {
+                self.is_on_bucket = true;
+                self.is_on_any_bucket = true;
+                self.keys.push("*".to_owned());
+            }
+            Some(("*", "*")) => {
+                self.is_on_any_bucket = true;
+                self.keys.push("*".to_owned());
+            }
+            Some((name, key)) if name == bucket => self.keys.push(key.to_owned()),
+            _ => return false,
+        }
+        true
+    }
+
+    /// Why the statement would not do what its author expects.
+    fn lack_of_effect(&self, bucket: &str) -> Option<String> {
+        let is_of_listing = self.conditions.iter().any(|it| matches!(it, Condition::Listing(..)));
+        let has_resource = |it: &&Action| match it.is_on_objects {
+            true => !self.keys.is_empty() && !is_of_listing,
+            false => self.is_on_bucket,
         };
         let is_named =
-            |it: &&Action| statement.has_action(it.name) || statement.has_action(it.versioned_name);
-        if !Action::NAMED.iter().filter(is_named).any(has_resource) {
-            return Err(format!(
+            |it: &&Action| self.has_action(it.name) || self.has_action(it.versioned_name);
+        let actions: Vec<_> = Action::NAMED.iter().filter(is_named).filter(has_resource).collect();
+        if actions.is_empty() {
+            return Some(format!(
                 "no action of a statement applies to its resources. Actions on objects need {RESOURCE_START}{bucket}/PATTERN and \
-                 no s3:prefix, the others {RESOURCE_START}{bucket}"
+                 no s3:prefix or s3:delimiter, the others {RESOURCE_START}{bucket}"
             ));
         }
-        Ok(statement)
+        // A `Deny` that spells out an action must guard it.
+        let is_guarded = |action: &Action| {
+            let is_spelled_out = |pattern: &String| pattern.eq_ignore_ascii_case(action.name);
+            !self.allows && self.actions.iter().any(is_spelled_out)
+        };
+        self.conditions.iter().filter_map(Condition::tag_key).find_map(|key| {
+            let (name, has_key): (_, fn(Action) -> bool) = match key {
+                TagKey::Existing(_) => ("s3:ExistingObjectTag", Action::has_existing_tags),
+                TagKey::Requested(_) => ("s3:RequestObjectTag", Action::sets_tags),
+                TagKey::RequestedKeys => ("s3:RequestObjectTagKeys", Action::sets_tags),
+            };
+            let is_unused = !actions.iter().any(|action| has_key(**action));
+            let mut lacking = actions.iter().filter(|action| !has_key(***action));
+            let action = lacking.find(|action| is_unused || is_guarded(action))?;
+            Some(format!("as in AWS, {name} does not apply to s3:{}", action.name))
+        })
     }
 
     fn names(&self, user: &str) -> bool {
@@ -216,16 +334,22 @@ impl Statement {
         self.actions.iter().any(|pattern| matches(pattern, &name))
     }
 
-    fn depends_on_requester(&self) -> bool {
+    fn names_action(&self, Right { action, version, .. }: &Right) -> bool {
+        self.has_action(if version.is_some() { action.versioned_name } else { action.name })
+    }
+
+    fn depends_on_request(&self) -> bool {
         self.keys.iter().any(|key| key.contains(USER_VARIABLE))
             || !self.conditions.iter().all(Condition::is_plain_prefix)
     }
 
     /// Whether this `Allow` lets the requester learn that a directory exists, or with an empty prefix the bucket.
     fn shows(&self, requester: Requester<'_>, prefix: &str) -> bool {
-        let holds = |condition: &Condition| {
-            matches!(condition, Condition::Prefix(_))
-                || condition.evaluate(requester, None) == Truth::True
+        let holds = |condition: &Condition| match condition {
+            Condition::Listing(..) => true,
+            // A directory may have no object with the tag.
+            Condition::Tags(key, _) => prefix.is_empty() || !matches!(key, TagKey::Existing(_)),
+            _ => condition.evaluate(requester, Facts::default()) == Truth::True,
         };
         let mut patterns = self.keys.iter().filter_map(|key| requester.expand(key));
         let has_resource = match prefix {
@@ -236,21 +360,17 @@ impl Statement {
     }
 
     /// An `Allow` must certainly apply to all of a right. For a `Deny`, it is enough that it may apply to a part.
-    fn applies_to(&self, requester: Requester<'_>, right: &Right) -> bool {
-        let Right { action, key, .. } = right;
-        if !self.has_action(if right.version.is_some() {
-            action.versioned_name
-        } else {
-            action.name
-        }) {
-            return false;
-        }
-        let has_resource =
-            if action.is_on_objects { self.has_key(requester, right) } else { self.is_on_bucket };
-        let is_listing = !action.is_on_objects && action.name.starts_with("List");
-        let prefix = is_listing.then_some(key.as_str());
+    fn applies_to(&self, requester: Requester<'_>, right: &Right, facts: Facts<'_>) -> bool {
+        let has_resource = match right.action.is_on_objects {
+            true => self.has_key(requester, right),
+            false => self.is_on_bucket,
+        };
         let least = if self.allows { Truth::True } else { Truth::Unknown };
-        has_resource && self.conditions.iter().all(|it| it.evaluate(requester, prefix) >= least)
+        let holds = |condition: &Condition| match condition {
+            Condition::Tags(..) if facts.defers_tags => self.allows,
+            _ => condition.evaluate(requester, facts) >= least,
+        };
+        has_resource && self.conditions.iter().all(holds)
     }
 
     fn has_key(&self, requester: Requester<'_>, right: &Right) -> bool {

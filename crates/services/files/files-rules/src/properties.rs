@@ -64,15 +64,16 @@ pub enum ObjectChange {
 impl ObjectChange {
     /// What the caller must be allowed.
     #[must_use]
-    pub fn action(&self) -> Action {
-        match self {
-            Self::Tags(_) => Action::PUT_OBJECT_TAGGING,
-            Self::NoTags => Action::DELETE_OBJECT_TAGGING,
-            Self::PublicAcl(_) => Action::PUT_OBJECT_ACL,
-            Self::Retention { .. } => Action::PUT_RETENTION,
-            Self::LegalHold(true) => Action::PUT_LEGAL_HOLD,
-            Self::LegalHold(false) => Action::RELEASE_LEGAL_HOLD,
-        }
+    pub fn right(&self, name: &Name, version: Option<VersionId>) -> Right {
+        let right = match self {
+            Self::Tags(tags) => Action::PUT_OBJECT_TAGGING.on(name).setting_tags(tags),
+            Self::NoTags => Action::DELETE_OBJECT_TAGGING.on(name),
+            Self::PublicAcl(_) => Action::PUT_OBJECT_ACL.on(name),
+            Self::Retention { .. } => Action::PUT_RETENTION.on(name),
+            Self::LegalHold(true) => Action::PUT_LEGAL_HOLD.on(name),
+            Self::LegalHold(false) => Action::RELEASE_LEGAL_HOLD.on(name),
+        };
+        Right { version, ..right }
     }
 }
 
@@ -90,7 +91,7 @@ impl Properties {
         actions
             .iter()
             .filter(|(is_needed, _)| *is_needed)
-            .map(|(_, action)| action.on(name))
+            .map(|(_, action)| action.on(name).setting_tags(&self.tags))
             .collect()
     }
 
@@ -172,7 +173,7 @@ impl State {
         if new == old.properties {
             return Ok(Decision::Done(old));
         }
-        let right = Right { version, ..change.action().on(name) };
+        let right = change.right(name, version);
         let (entry, object) = history.updating(Object { properties: new, ..old }, [right], now);
         Ok(Decision::Propose(
             entry.needing_if(is_bypassed, Action::BYPASS_GOVERNANCE, name),

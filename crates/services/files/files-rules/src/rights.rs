@@ -7,12 +7,12 @@
 //!
 //! [Staged names](crate::staging) have rules of their own.
 
-use crate::policy::Requester;
+use crate::policy::{Facts, Requester};
 use crate::staging::is_staged;
-use crate::state::StoredBucket;
-use crate::{Document, Error, Name, Policy, State, VersionId, keys};
+use crate::{Blob, Document, Error, Name, Object, Policy, Settings, State, Tags, VersionId, keys};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::sync::Arc;
 use synod_auth::{Channel, FileNeed, Need};
 
 /// Something that a request does.
@@ -115,6 +115,8 @@ impl Action {
             key: prefix.into(),
             is_prefix: true,
             version: None,
+            delimiter: String::new(),
+            tags: RightTags::Stored,
         }
     }
 
@@ -128,6 +130,23 @@ impl Action {
     #[must_use]
     pub fn anywhere(self) -> Right {
         self.in_bucket("")
+    }
+
+    /// Whether conditions see the tags of its object. As in AWS, those of puts and deletions do not.
+    pub(crate) fn has_existing_tags(self) -> bool {
+        let is_of_property =
+            ["Acl", "Tagging", "Retention", "LegalHold"].iter().any(|end| self.name.ends_with(end));
+        self.is_on_objects
+            && (self.name.starts_with("Get") || is_of_property)
+            && self != Self::BYPASS_GOVERNANCE
+    }
+
+    pub(crate) fn sets_tags(self) -> bool {
+        [Self::PUT_OBJECT, Self::PUT_OBJECT_TAGGING].contains(&self)
+    }
+
+    fn is_listing(self) -> bool {
+        !self.is_on_objects && self.name.starts_with("List")
     }
 
     fn is_about_policy(self) -> bool {
@@ -149,9 +168,87 @@ pub struct Right {
     pub is_prefix: bool,
     /// The version that the request names.
     pub version: Option<VersionId>,
+    /// The delimiter of a listing; empty for none.
+    pub delimiter: String,
+    /// What the conditions on tags see.
+    pub tags: RightTags,
+}
+
+/// The tags that a [`Right`] is about.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum RightTags {
+    /// The request sets none, and the state has those of its object.
+    Stored,
+    /// The request sets these.
+    Requested(Tags),
+    /// The objects have these.
+    Existing(Tags),
+    /// The request reads the object with this blob. It had these tags when it was opened, which count once it is gone.
+    Opened(Blob, Tags),
+    /// The conditions on tags count against the caller.
+    Unknown,
+    /// The conditions on tags count for the caller. Only for an early check of a request whose entry has the exact rights.
+    Deferred,
 }
 
 impl Right {
+    /// This right for a listing with a delimiter.
+    #[must_use]
+    pub fn with_delimiter(self, delimiter: &str) -> Self {
+        Self { delimiter: delimiter.to_owned(), ..self }
+    }
+
+    /// This right for a request that sets tags.
+    #[must_use]
+    pub fn setting_tags(self, tags: &Tags) -> Self {
+        if tags.is_empty() || !self.action.sets_tags() {
+            return self;
+        }
+        Self { tags: RightTags::Requested(tags.clone()), ..self }
+    }
+
+    /// See [`RightTags::Deferred`].
+    #[must_use]
+    pub fn deferring_tags(self) -> Self {
+        Self { tags: RightTags::Deferred, ..self }
+    }
+
+    /// See [`RightTags::Opened`].
+    #[must_use]
+    pub fn of_opened(self, object: &Object) -> Self {
+        Self { tags: RightTags::Opened(object.blob, object.properties.tags.clone()), ..self }
+    }
+
+    /// What conditions see. `stored` is the version that the right names, if a condition needs it.
+    fn facts<'a>(&'a self, stored: Option<&'a Object>) -> Facts<'a> {
+        let none: &[(String, String)] = &[];
+        let stored_tags = stored.map_or(none, |object| &object.properties.tags);
+        let existing_tags = match &self.tags {
+            _ if !self.action.has_existing_tags() => Some(none),
+            RightTags::Existing(tags) => Some(&tags[..]),
+            RightTags::Opened(blob, tags) if stored.is_none_or(|object| object.blob != *blob) => {
+                Some(&tags[..])
+            }
+            // A directory is renamed only to a prefix without objects.
+            RightTags::Requested(_) if self.is_prefix => Some(none),
+            _ if self.is_prefix => None,
+            RightTags::Unknown => None,
+            _ => Some(stored_tags),
+        };
+        let requested_tags = match &self.tags {
+            RightTags::Requested(tags) => Some(&tags[..]),
+            RightTags::Unknown => None,
+            _ => Some(none),
+        };
+        Facts {
+            prefix: self.action.is_listing().then_some(&self.key),
+            delimiter: self.action.is_listing().then_some(&self.delimiter),
+            existing_tags,
+            requested_tags,
+            defers_tags: self.tags == RightTags::Deferred,
+        }
+    }
+
     /// Whether only the rules of staged names apply. Users may list and delete those like any others.
     fn is_of_staging(&self, caller: Principal<'_>) -> bool {
         let is_deletion = [Action::DELETE_OBJECT, Action::DELETE_VERSION].contains(&self.action);
@@ -199,13 +296,12 @@ impl Source {
             Self::Node => Channel::default(),
         }
     }
+}
 
-    fn binding_part(self, policy: Policy) -> Policy {
-        match self {
-            Self::Client(_) => policy,
-            Self::Node => policy.for_node(),
-        }
-    }
+/// What a bucket contributes to a decision.
+struct Guards {
+    settings: Settings,
+    policy: Option<Arc<Policy>>,
 }
 
 impl State {
@@ -232,7 +328,8 @@ impl State {
         rights: impl IntoIterator<Item = &'a Right>,
         caller: Principal<'_>,
     ) -> Result<Option<Vec<Need>>, Error> {
-        let requester = Requester { user: caller.user, channel: source.channel() };
+        let is_node = source == Source::Node;
+        let requester = Requester { user: caller.user, channel: source.channel(), is_node };
         let (mut buckets, mut needs) = (BTreeMap::new(), Vec::new());
         for right in rights {
             let need = if right.is_of_staging(caller) { Some(Need::Root) } else { right.need() };
@@ -242,32 +339,38 @@ impl State {
             }
             let found = match buckets.entry(&right.bucket) {
                 Entry::Occupied(known) => known.into_mut(),
-                Entry::Vacant(new) => {
-                    let found = self.bucket_with_policy(&right.bucket)?;
-                    new.insert(found.map(|(stored, policy)| (stored, source.binding_part(policy))))
-                }
+                Entry::Vacant(new) => new.insert(self.guards(&right.bucket)?),
             };
-            let Some((StoredBucket { bucket, .. }, policy)) = found else {
+            let Some(Guards { settings, policy }) = found else {
                 needs.extend(need);
                 continue;
             };
+            let reads_tags = right.action.has_existing_tags()
+                && policy.as_ref().is_some_and(|policy| policy.reads_existing_tags());
+            let stored = if reads_tags { self.named_version(right)? } else { None };
+            let facts = right.facts(stored.as_ref());
+            let is_denied =
+                policy.as_ref().is_some_and(|policy| policy.denies(requester, right, facts));
             let is_exempt = || right.action.is_about_policy() && (caller.meets)(&Need::Root);
-            if policy.denies(requester, right) && !is_exempt() {
+            if is_denied && !is_exempt() {
                 return Ok(None);
             }
             let Some(need) = need else { continue };
-            let blocked = bucket.settings.blocked();
-            let allows_everybody =
-                |requester| !blocked.ignores_policy && policy.allows("*", requester, right);
+            let blocked = settings.blocked();
+            let allows = |principal, requester| {
+                let policy = policy.as_ref();
+                policy.is_some_and(|policy| policy.allows(principal, requester, right, facts))
+            };
+            let allows_everybody = |requester| !blocked.ignores_policy && allows("*", requester);
             if (caller.meets)(&need) {
                 needs.push(need);
-            } else if caller.user.is_some_and(|user| policy.allows(user, requester, right)) {
+            } else if caller.user.is_some_and(|user| allows(user, requester)) {
                 // The user and the access key must still exist.
                 needs.push(Need::Login);
             } else {
                 let is_public = allows_everybody(Requester { user: None, ..requester })
                     || (!blocked.ignores_acls
-                        && self.acl_allows(bucket.settings.has_public_acl, right)?);
+                        && self.acl_allows(settings.has_public_acl, right)?);
                 if !is_public {
                     // A statement for everybody may depend on the user's name, which must be proven too.
                     needs.push(if allows_everybody(requester) { Need::Login } else { need });
@@ -285,30 +388,37 @@ impl State {
         let mut principals = Vec::new();
         for found in self.scan(keys::prefixed(&keys::document(Document::Policy, ""))) {
             let bucket = String::from_utf8_lossy(&found?.key[1..]).into_owned();
-            let Some((_, policy)) = self.bucket_with_policy(&bucket)? else { continue };
+            let Some(policy) = self.policy(&bucket)? else { continue };
             principals.extend(policy.principals().map(|user| (bucket.clone(), user.to_owned())));
         }
         Ok(principals)
     }
 
-    fn bucket_with_policy(&self, name: &str) -> Result<Option<(StoredBucket, Policy)>, Error> {
-        let Some(stored) = self.find_bucket(name)? else { return Ok(None) };
-        if !stored.bucket.settings.has_policy {
-            return Ok(Some((stored, Policy::default())));
+    fn guards(&self, bucket: &str) -> Result<Option<Guards>, Error> {
+        let Some(stored) = self.find_bucket(bucket)? else { return Ok(None) };
+        let settings = stored.bucket.settings;
+        if !settings.has_policy {
+            return Ok(Some(Guards { settings, policy: None }));
         }
-        let text = self.document(name, Document::Policy)?.unwrap_or_default();
-        let unreadable = |why| Error::Unreadable(format!("the policy of {name}: {why}"));
-        Ok(Some((stored, Policy::parse(text, name).map_err(unreadable)?)))
+        let missing = || Error::Unreadable(format!("the policy of {bucket} is missing"));
+        Ok(Some(Guards { settings, policy: Some(self.policy(bucket)?.ok_or_else(missing)?) }))
+    }
+
+    /// The version that a right is about; `None` if it does not exist, and for a prefix.
+    fn named_version(&self, right: &Right) -> Result<Option<Object>, Error> {
+        match Name::new(&right.bucket, &right.key) {
+            Ok(name) if !right.is_prefix => self.history(&name)?.find(right.version),
+            _ => Ok(None),
+        }
     }
 
     fn acl_allows(&self, is_bucket_public: bool, right: &Right) -> Result<bool, Error> {
         if [Action::SEE, Action::LIST_BUCKET, Action::LIST_VERSIONS].contains(&right.action) {
             return Ok(is_bucket_public);
         }
-        let is_download = right.action == Action::GET_OBJECT && !right.is_prefix;
-        let Some(name) = Name::new(&right.bucket, &right.key).ok().filter(|_| is_download) else {
+        if right.action != Action::GET_OBJECT {
             return Ok(false);
-        };
-        Ok(self.history(&name)?.find(right.version)?.is_some_and(|it| it.properties.is_public))
+        }
+        Ok(self.named_version(right)?.is_some_and(|it| it.properties.is_public))
     }
 }

@@ -22,6 +22,8 @@ pub struct Settings {
     pub default_retention: Option<DefaultRetention>,
     /// Whether new objects are encrypted by default.
     pub encrypts: bool,
+    /// Whether the default encryption has S3's `BucketKeyEnabled`. It is only reported back.
+    pub has_bucket_key: bool,
     /// The limit of [`Usage::total_bytes`](crate::Usage::total_bytes).
     pub quota_bytes: Option<u64>,
 }
@@ -37,6 +39,7 @@ impl Default for Settings {
             has_lock: false,
             default_retention: None,
             encrypts: false,
+            has_bucket_key: false,
             quota_bytes: None,
         }
     }
@@ -124,9 +127,12 @@ pub enum Document {
     Lifecycle,
     /// Tags, as their protocol has stored them.
     Tags,
+    /// The region that the bucket's creator has named. It is only reported back.
+    Location,
 }
 
 impl Document {
     /// All kinds.
-    pub const ALL: [Self; 4] = [Self::Cors, Self::Policy, Self::Lifecycle, Self::Tags];
+    pub const ALL: [Self; 5] =
+        [Self::Cors, Self::Policy, Self::Lifecycle, Self::Tags, Self::Location];
 }

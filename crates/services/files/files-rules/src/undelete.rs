@@ -82,7 +82,8 @@ impl State {
             let step = if newer_count == 0 { Undeletion::Complete } else { Undeletion::Partial };
             // With its old age, the rule that has expired it would do so again.
             let next = history.older().next().transpose()?.map(|next| next.arriving(now));
-            let rights = [Action::PUT_OBJECT.on(name), Action::DELETE_VERSION.on(name)];
+            let write = Action::PUT_OBJECT.on(name).setting_tags(&found.properties.tags);
+            let rights = [write, Action::DELETE_VERSION.on(name)];
             return Ok(Decision::Propose(
                 history.erasing_above(marker, next, false, now)?.needing(rights),
                 step,

@@ -6,9 +6,15 @@ use crate::shared::blocking;
 use crate::{Error, Files, principals, usage};
 use bytes::Bytes;
 use std::collections::BTreeMap;
-use synod_access::{Access, AuditResult};
+use synod_access::{Access, AuditResult, Feature};
 use synod_auth::Denied;
-use synod_files_rules::{Action, Bucket, BucketChange, Document, Path, Refusal, Retention, Usage};
+use synod_files_rules::{
+    Action, Bucket, BucketChange, Document, NewBucket, Path, Refusal, Retention, State, Usage,
+};
+
+const NOT_UPGRADED: Error = Error::Unavailable(
+    "the previous release cannot read this policy or setting, so it waits until all members are upgraded",
+);
 
 impl Files {
     /// The buckets in which the caller has a right, by name.
@@ -61,31 +67,34 @@ impl Files {
             .bucket(name)?)
     }
 
-    /// Creates a bucket, unless it exists. Tools do this before every upload, so any right in a bucket that exists is enough.
+    /// Creates a bucket, unless it exists.
     pub async fn create_bucket(&self, access: &Access, name: &str) -> Result<(), Error> {
-        let rights = [Action::CREATE_BUCKET.in_bucket(name)];
-        if !self.allows(access, &rights[0]) && self.bucket(access, name).await.is_ok() {
-            return Ok(());
-        }
-        self.request(access, &rights)?.write(|state, now| state.create_bucket(name, now)).await
+        self.create_bucket_with(access, name, NewBucket::default()).await
     }
 
-    /// Creates a bucket with object lock or tags, or changes nothing: see [`synod_files_rules::State::create_bucket_with`].
+    /// Creates a bucket with all its settings, or changes nothing: see [`synod_files_rules::State::create_bucket_with`].
     pub async fn create_bucket_with(
         &self,
         access: &Access,
         name: &str,
-        has_lock: bool,
-        tags: Option<Bytes>,
+        mut new: NewBucket,
     ) -> Result<(), Error> {
+        if !self.stores_reported_settings() {
+            new.location = None;
+        }
         let mut rights = vec![Action::CREATE_BUCKET.in_bucket(name)];
-        rights.extend(has_lock.then(|| Action::PUT_LOCK_CONFIGURATION.in_bucket(name)));
-        rights.extend(tags.is_some().then(|| Action::PUT_BUCKET_TAGGING.in_bucket(name)));
-        self.request(access, &rights)?
-            .write_confirmed(|state, now| {
-                state.create_bucket_with(name, has_lock, tags.clone(), now)
-            })
-            .await
+        rights.extend(new.has_lock.then(|| Action::PUT_LOCK_CONFIGURATION.in_bucket(name)));
+        rights.extend(new.tags.is_some().then(|| Action::PUT_BUCKET_TAGGING.in_bucket(name)));
+        let request = self.request(access, &rights)?;
+        let decide = |state: &State, now| state.create_bucket_with(name, new.clone(), now);
+        if new.has_lock || new.tags.is_some() {
+            return request.write_confirmed(decide).await;
+        }
+        // Tools do this before every upload, so any right in a bucket that exists is enough.
+        if !self.allows(access, &rights[0]) && self.bucket(access, name).await.is_ok() {
+            return Ok(());
+        }
+        request.write(decide).await
     }
 
     /// Deletes a bucket without objects and versions, and aborts its uploads. A missing right is reported before a bucket
@@ -141,12 +150,18 @@ impl Files {
             Document::Policy => Action::GET_BUCKET_POLICY,
             Document::Lifecycle => Action::GET_LIFECYCLE,
             Document::Tags => Action::GET_BUCKET_TAGGING,
+            Document::Location => Action::GET_BUCKET_LOCATION,
         };
         Ok(self
             .request(access, &[action.in_bucket(bucket)])?
             .confirmed_state()
             .await?
             .document(bucket, kind)?)
+    }
+
+    /// The location of a bucket in this node's state, for a protocol that has just found the bucket. It checks no rights.
+    pub fn location(&self, bucket: &str) -> Result<Option<Bytes>, Error> {
+        Ok(self.shared.cluster.state()?.document(bucket, Document::Location)?)
     }
 
     /// The CORS rules for the protocol itself, which needs them for requests without a user.
@@ -164,9 +179,20 @@ impl Files {
         let rights = [change.action().in_bucket(bucket)];
         let request = self.request(access, &rights)?;
         request.require_rights().await?;
+        let change = &match self.stores_reported_settings() {
+            true => change.clone(),
+            false => change.clone().without_reported_settings(),
+        };
         match change {
-            BucketChange::Policy(Some(policy)) => principals::check(&self.shared, policy).await?,
-            BucketChange::Encryption(true) => drop(self.master_key().await?),
+            BucketChange::Policy(Some(policy)) => {
+                if policy.needs_version_6() {
+                    self.require_policy_elements()?;
+                }
+                principals::check(&self.shared, policy).await?;
+            }
+            BucketChange::Encryption(true) | BucketChange::EncryptionWithBucketKey => {
+                self.master_key().await?;
+            }
             BucketChange::Lock(Some(default)) => {
                 self.check_retention(|time_ms| Some(default.at(time_ms)))?
             }
@@ -177,6 +203,15 @@ impl Files {
             access.log_change(AuditResult::Done).await;
         }
         Ok(())
+    }
+
+    fn stores_reported_settings(&self) -> bool {
+        self.shared.cluster.meta.status().supports(Feature::ReportedSettings)
+    }
+
+    pub(crate) fn require_policy_elements(&self) -> Result<(), Error> {
+        let is_supported = self.shared.cluster.meta.status().supports(Feature::PolicyElements);
+        if is_supported { Ok(()) } else { Err(NOT_UPGRADED) }
     }
 
     /// Refuses a retention, which may depend on the time, if it has ended or is longer than the operator allows.

@@ -207,8 +207,8 @@ impl Files {
         [bucket, prefix, after]: [String; 3],
         at_ms: u64,
     ) -> Result<Undeleted, Error> {
-        let rights =
-            [Action::LIST_VERSIONS, Action::PUT_OBJECT].map(|it| it.below(&bucket, &prefix));
+        let rights = [Action::LIST_VERSIONS, Action::PUT_OBJECT]
+            .map(|it| it.below(&bucket, &prefix).deferring_tags());
         let state = self.request(access, &rights)?.confirmed_state().await?;
         let (names, last) = blocking(move || state.deleted_names(&bucket, &prefix, &after)).await?;
         self.require_to_copy_back(access, names.clone(), at_ms).await?;
@@ -261,9 +261,8 @@ impl Files {
                     let old = state.history(&name)?.object(Some(id))?;
                     bytes += old.size;
                     rights.push(Right { version: Some(id), ..Action::GET_OBJECT.on(&name) });
-                    if !old.properties.tags.is_empty() {
-                        rights.push(Action::PUT_OBJECT_TAGGING.on(&name));
-                    }
+                    let copy = Properties { tags: old.properties.tags, ..Properties::default() };
+                    rights.extend(copy.rights(&name));
                 }
             }
             Ok::<_, Error>((rights, bytes))
@@ -282,7 +281,7 @@ impl Files {
         at_ms: u64,
         has_erased: &AtomicBool,
     ) -> Result<Option<Undeletion>, Error> {
-        let rights = [Action::PUT_OBJECT.on(&name)];
+        let rights = [Action::PUT_OBJECT.on(&name).deferring_tags()];
         let request = self.request(access, &rights)?;
         let may_erase = self.allows(access, &Action::DELETE_VERSION.on(&name));
         let id = loop {

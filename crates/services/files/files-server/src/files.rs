@@ -34,7 +34,13 @@ pub struct Parts {
 
 /// What a rename needs.
 pub(crate) fn renaming(from: &Name, to: &Name) -> Vec<Right> {
-    vec![Action::GET_OBJECT.on(from), Action::DELETE_OBJECT.on(from), Action::PUT_OBJECT.on(to)]
+    let write = Action::PUT_OBJECT.on(to).deferring_tags();
+    vec![Action::GET_OBJECT.on(from), Action::DELETE_OBJECT.on(from), write]
+}
+
+/// What a listing needs.
+fn listing(action: Action, request: &ListRequest) -> Right {
+    action.below(&request.bucket, &request.prefix).with_delimiter(&request.delimiter)
 }
 
 impl Files {
@@ -59,7 +65,7 @@ impl Files {
 
     /// A page of objects. The caller needs the right to read all keys with the prefix.
     pub async fn list(&self, access: &Access, request: ListRequest) -> Result<Page<Object>, Error> {
-        let rights = [Action::LIST_BUCKET.below(&request.bucket, &request.prefix)];
+        let rights = [listing(Action::LIST_BUCKET, &request)];
         let state = self.request(access, &rights)?.confirmed_state().await?;
         let _turn = self.shared.memory.begin_page().await?;
         blocking(move || state.list(&request)).await
@@ -72,7 +78,7 @@ impl Files {
         request: ListRequest,
         after_version: Option<VersionId>,
     ) -> Result<Page<Object>, Error> {
-        let rights = [Action::LIST_VERSIONS.below(&request.bucket, &request.prefix)];
+        let rights = [listing(Action::LIST_VERSIONS, &request)];
         let state = self.request(access, &rights)?.confirmed_state().await?;
         let _turn = self.shared.memory.begin_page().await?;
         blocking(move || state.list_versions(&request, after_version)).await
@@ -90,7 +96,7 @@ impl Files {
             self.check_retention(|_| *retention)?;
         }
         let _turn = self.shared.key_locks.take_turn(name).await;
-        let rights = [Right { version, ..change.action().on(name) }];
+        let rights = [change.right(name, version)];
         self.request(access, &rights)?
             .write(|state, now| state.change_object(name, version, change, now))
             .await
@@ -165,7 +171,7 @@ impl Files {
         completion: &Completion,
     ) -> Result<Object, Error> {
         let _turn = self.shared.key_locks.take_turn(name).await;
-        self.request(access, &[Action::PUT_OBJECT.on(name)])?
+        self.request(access, &[Action::PUT_OBJECT.on(name).deferring_tags()])?
             .write(|state, now| state.complete_upload(name, upload, completion, now))
             .await
     }
@@ -209,7 +215,7 @@ impl Files {
         after_upload: Option<Blob>,
     ) -> Result<Page<(Blob, Upload)>, Error> {
         let [write, read] = [Action::LIST_UPLOADS_AS_WRITER, Action::LIST_UPLOADS]
-            .map(|it| it.below(&request.bucket, &request.prefix));
+            .map(|action| listing(action, &request));
         let rights = [if self.allows(access, &write) { write } else { read }];
         let state = self.request(access, &rights)?.confirmed_state().await?;
         let _turn = self.shared.memory.begin_page().await?;

@@ -94,6 +94,7 @@ impl OpenObject {
         state: &State,
     ) -> Result<Self, Error> {
         let (files, access, inline) = (files.clone(), access.clone(), state.inline_bytes(&object)?);
+        let rights = rights.into_iter().map(|right| right.of_opened(&object)).collect();
         Ok(Self {
             files,
             access,

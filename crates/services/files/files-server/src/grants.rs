@@ -97,7 +97,7 @@ impl Grants {
             let buckets: Vec<String> = lock(&self.rights).keys().cloned().collect();
             for bucket in buckets {
                 let Ok(state) = self.files.shared.cluster.state() else { continue };
-                let Ok(settings) = state.settings_revision(&bucket) else { continue };
+                let Ok(settings) = state.policy_revision(&bucket) else { continue };
                 let versions = (settings, self.access.accounts_version());
                 if checked.get(&bucket) == Some(&versions) {
                     continue;

@@ -84,8 +84,8 @@ pub use synod_files_rules::{
     ChecksumType, Children, CompletedPart, Completion, Conditions, Counts, DefaultRetention,
     Definition, DefinitionChange, DefinitionKind, DefinitionRefusal, Digests, Directory, Document,
     Encryption, Envelope, Etag, Etags, Expiry, FILES, FileChange, Hasher, Headers, IfExists, Item,
-    Key, Lifecycle, ListRequest, Listed, Mode, Name, NewFile, Object, ObjectChange, Page, Path,
-    Piece, Policy, Properties, PublicAccessBlock, PutOptions, RecordCheck, Refusal, RestoreScope,
-    Retention, Right, Rule, Run, Saved, Settings, State, Summary, Survey, Tags, Upload, Usage,
-    Version, VersionId, Versioning, check_bucket_name, check_s3_bucket_name, md5,
+    Key, Lifecycle, ListRequest, Listed, Mode, Name, NewBucket, NewFile, Object, ObjectChange,
+    Page, Path, Piece, Policy, Properties, PublicAccessBlock, PutOptions, RecordCheck, Refusal,
+    RestoreScope, Retention, Right, Rule, Run, Saved, Settings, State, Summary, Survey, Tags,
+    Upload, Usage, Version, VersionId, Versioning, check_bucket_name, check_s3_bucket_name, md5,
 };

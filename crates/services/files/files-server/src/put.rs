@@ -159,9 +159,10 @@ impl Files {
         mut body: Body,
         key: Option<&Key>,
     ) -> Result<Put<PartTarget>, Error> {
-        let (id, rights) = (PieceId { blob, part }, vec![Action::PUT_OBJECT.on(&name)]);
+        let (id, early) = (PieceId { blob, part }, [Action::PUT_OBJECT.on(&name).deferring_tags()]);
         let upload =
-            self.request(access, &rights)?.check(|state| state.check_part(&name, id)).await?;
+            self.request(access, &early)?.check(|state| state.check_part(&name, id)).await?;
+        let rights = vec![Action::PUT_OBJECT.on(&name).setting_tags(&upload.properties.tags)];
         let replaced = self.shared.cluster.state()?.piece(id)?.map_or(0, |it| it.digests.size);
         usage::check_quota(&self.shared, name.bucket(), body.size.saturating_sub(replaced)).await?;
         body.algorithms.extend(upload.checksum.map(|(algorithm, _)| algorithm));

@@ -103,6 +103,9 @@ impl Files {
     ) -> Result<Survey, Error> {
         let state = self.request(access, &[Action::ROOT.anywhere()])?.confirmed_state().await?;
         let now = self.shared.cluster.now().await?;
+        if records.iter().any(Saved::has_settings_of_version_6) {
+            self.require_policy_elements()?;
+        }
         let bucket = records.iter().find_map(|record| match record {
             Saved::Object(name, _) if scope != RestoreScope::Whole => {
                 Some(name.bucket().to_owned())

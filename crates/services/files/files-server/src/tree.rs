@@ -34,6 +34,11 @@ fn at(action: Action, path: &Path) -> Right {
     Right { is_prefix: path.key().is_empty(), ..action.below(path.bucket(), path.key()) }
 }
 
+/// The right to list a path as a file or directory.
+fn listing(right: fn(Action, &Path) -> Right, path: &Path, delimiter: &str) -> Right {
+    right(Action::LIST_BUCKET, path).with_delimiter(delimiter)
+}
+
 /// What a path names, as far as the caller may see it. The request has confirmed the caller's rights.
 fn visible(
     state: &State,
@@ -64,10 +69,11 @@ fn rehearse_deletions(
 }
 
 impl Files {
-    /// A right to a path as a file if the caller has it. Otherwise the right to the directory.
+    /// A right to a path as a file if the caller has it. Otherwise the right to the directory. The entry of the request decides on
+    /// tags.
     fn widest(&self, access: &Access, action: Action, path: &Path) -> Right {
-        let of_file = at(action, path);
-        if self.allows(access, &of_file) { of_file } else { below(action, path) }
+        let [of_file, of_directory] = [at, below].map(|right| right(action, path).deferring_tags());
+        if self.allows(access, &of_file) { of_file } else { of_directory }
     }
 
     /// The file or directory with a path. Any right below a directory is enough to see it.
@@ -89,7 +95,7 @@ impl Files {
         let item = visible(state, path, access)?;
         let is_allowed = match item {
             Some(Item::File(_)) => true,
-            Some(Item::Directory(_)) => allows(state, access, &below(Action::LIST_BUCKET, path)),
+            Some(Item::Directory(_)) => allows(state, access, &listing(below, path, "/")),
             None => false,
         };
         let right = at(Action::STAT_OBJECT, path);
@@ -106,7 +112,7 @@ impl Files {
         path: &Path,
         after: String,
     ) -> Result<Children, Error> {
-        let (state, item) = self.find(access, path).await?;
+        let (state, item) = self.find(access, path, "/").await?;
         let (path, _turn) = (path.clone(), self.shared.memory.begin_page().await?);
         blocking(move || match item {
             Item::File(_) => {
@@ -119,7 +125,7 @@ impl Files {
 
     /// Counts what a path contains. This takes as long as it has many names.
     pub async fn summary(&self, access: &Access, path: &Path) -> Result<Summary, Error> {
-        let ((state, item), path) = (self.find(access, path).await?, path.clone());
+        let ((state, item), path) = (self.find(access, path, "").await?, path.clone());
         blocking(move || match item {
             Item::File(object) => Ok(Summary { files: 1, directories: 0, bytes: object.size }),
             Item::Directory(_) => state.summary(&path),
@@ -127,13 +133,19 @@ impl Files {
         .await
     }
 
-    /// What a path names, and the state that has it, for a caller who may read all below it.
-    async fn find(&self, access: &Access, path: &Path) -> Result<(State, Item), Error> {
-        let rights = [self.widest(access, Action::LIST_BUCKET, path)];
+    /// What a path names, and the state that has it, for a caller who may list it with a delimiter.
+    async fn find(
+        &self,
+        access: &Access,
+        path: &Path,
+        delimiter: &str,
+    ) -> Result<(State, Item), Error> {
+        let of_file = Some(listing(at, path, delimiter)).filter(|right| self.allows(access, right));
+        let rights = [of_file.unwrap_or_else(|| listing(below, path, delimiter))];
         let state = self.request(access, &rights)?.confirmed_state().await?;
         let item = self.undenied_item(&state, access, path).await?.ok_or(Refusal::NoSuchKey)?;
         if let Item::Directory(_) = item {
-            self.require(access, &[below(Action::LIST_BUCKET, path)]).await?;
+            self.require(access, &[listing(below, path, delimiter)]).await?;
         }
         Ok((state, item))
     }
@@ -222,9 +234,9 @@ impl Files {
         to: Path,
     ) -> Result<Summary, Error> {
         let rights = [
-            below(Action::GET_OBJECT, &from),
+            below(Action::GET_OBJECT, &from).deferring_tags(),
             below(Action::DELETE_OBJECT, &from),
-            below(Action::PUT_OBJECT, &to),
+            below(Action::PUT_OBJECT, &to).deferring_tags(),
         ];
         self.change(access, &rights, move |state, now| state.rename_prefix(&from, &to, now)).await
     }

@@ -54,7 +54,9 @@ fn parse_rule(element: &Element) -> Result<Rule> {
     match (element.text_of("Prefix")?, element.child("Filter", &CONDITIONS)?) {
         (Some(prefix), None) => (rule.prefix, rule.has_bare_prefix) = (Some(prefix.into()), true),
         (None, Some(filter)) if filter.children.len() <= 1 => {
-            let all = filter.child("And", &CONDITIONS[1..])?.unwrap_or(filter);
+            let joined = filter.child("And", &CONDITIONS[1..])?;
+            rule.has_needless_and = joined.is_some_and(|joined| joined.children.len() < 2);
+            let all = joined.unwrap_or(filter);
             (rule.prefix, rule.tags) =
                 (all.text_of("Prefix")?.map(Into::into), tags_in(all, OBJECT_TAGS_MAX)?);
             (rule.size_above, rule.size_below) =
@@ -131,7 +133,7 @@ fn write_rule(xml: &mut Writer, rule: &Rule) {
     xml.text("ID", &rule.id).text("Status", if rule.is_enabled { "Enabled" } else { "Disabled" });
     match count {
         _ if rule.has_bare_prefix => conditions(xml),
-        0 | 1 => _ = xml.element("Filter", conditions),
+        0 | 1 if !rule.has_needless_and => _ = xml.element("Filter", conditions),
         _ => _ = xml.element("Filter", |xml| _ = xml.element("And", conditions)),
     }
     if rule.days.is_some() || rule.date_ms.is_some() || rule.deletes_markers.is_some() {

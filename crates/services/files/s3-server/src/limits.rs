@@ -56,6 +56,9 @@ pub(crate) const OBJECT_TAGS_MAX: usize = 10;
 /// How many tags a bucket may have, as in AWS.
 pub(crate) const BUCKET_TAGS_MAX: usize = 50;
 
+/// The size limit of a bucket's location, in bytes. Clients may use it as a label of a host name.
+pub(crate) const LOCATION_BYTES_MAX: usize = 63;
+
 /// How many characters the key and the value of a tag may have, as in AWS.
 pub(crate) const TAG_CHARS_MAX: [usize; 2] = [128, 256];
 

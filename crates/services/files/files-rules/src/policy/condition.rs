@@ -4,20 +4,20 @@
 //! What cannot be evaluated never widens access: an `Allow` needs [`Truth::True`], and a `Deny` applies unless it is
 //! [`Truth::False`].
 
+use super::matches;
 use super::network::Network;
-use super::{OneOrMore, matches};
-use serde::{Deserialize, Deserializer};
-use serde_json::Value;
 use std::borrow::Cow;
 use synod_auth::Channel;
 
 pub(super) const USER_VARIABLE: &str = "${aws:username}";
 
-/// What conditions and variables refer to.
+/// Who makes a request, for conditions and variables.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Requester<'a> {
     pub(crate) user: Option<&'a str>,
     pub(crate) channel: Channel,
+    /// Whether a node takes a step for itself, or for a client whose rights it has checked.
+    pub(crate) is_node: bool,
 }
 
 impl Requester<'_> {
@@ -30,6 +30,20 @@ impl Requester<'_> {
         let user = self.user.filter(|user| !user.contains(['*', '?', '/']))?;
         Some(text.replace(USER_VARIABLE, user).into())
     }
+}
+
+/// What a request is about, for conditions. By default, nothing is known.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Facts<'a> {
+    /// Only a listing has it, and a delimiter.
+    pub(crate) prefix: Option<&'a str>,
+    pub(crate) delimiter: Option<&'a str>,
+    /// The tags of the object; `None` for a request about many objects.
+    pub(crate) existing_tags: Option<&'a [(String, String)]>,
+    /// The tags that the request sets; `None` if they are not known.
+    pub(crate) requested_tags: Option<&'a [(String, String)]>,
+    /// Whether a later check decides on the conditions on tags.
+    pub(crate) defers_tags: bool,
 }
 
 /// Three-valued logic. "And" is the minimum, and "or" the maximum.
@@ -61,26 +75,78 @@ impl Truth {
 /// One operator on one key. Without negation, it holds if any of its values matches.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Condition {
-    Prefix(TextTest),
+    Listing(ListingKey, Test),
+    Tags(TagKey, Test),
     User(TextTest),
     Address { networks: Vec<Network>, is_negated: bool },
     Tls(Vec<bool>),
 }
 
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum ListingKey {
+    Prefix,
+    Delimiter,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) enum TagKey {
+    /// `s3:ExistingObjectTag/KEY`.
+    Existing(String),
+    /// `s3:RequestObjectTag/KEY`.
+    Requested(String),
+    /// `s3:RequestObjectTagKeys`.
+    RequestedKeys,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) enum Test {
+    Text(TextTest),
+    /// `Null`: whether the key is absent.
+    Absence(Vec<bool>),
+}
+
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct TextTest {
-    values: Vec<String>,
-    has_wildcards: bool,
-    is_negated: bool,
+    pub(super) values: Vec<String>,
+    pub(super) has_wildcards: bool,
+    pub(super) is_negated: bool,
+    pub(super) quantifier: Option<Quantifier>,
+    /// Whether the operator ends with `IfExists`, and so holds for an absent key.
+    pub(super) is_optional: bool,
+}
+
+/// `ForAllValues` or `ForAnyValue`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Quantifier {
+    All,
+    Any,
 }
 
 impl Condition {
-    /// Only a listing has a `prefix`.
-    pub(super) fn evaluate(&self, requester: Requester<'_>, prefix: Option<&str>) -> Truth {
+    pub(super) fn evaluate(&self, requester: Requester<'_>, facts: Facts<'_>) -> Truth {
         let Channel { address, has_tls } = requester.channel;
         match self {
-            Self::Prefix(test) => test.evaluate(requester, prefix),
-            Self::User(test) => test.evaluate(requester, requester.user),
+            Self::Listing(key, test) => {
+                let text = match key {
+                    ListingKey::Prefix => facts.prefix,
+                    ListingKey::Delimiter => facts.delimiter,
+                };
+                match test {
+                    Test::Text(test) => test.of_optional(requester, text),
+                    // Clients send an empty parameter or none, as they like.
+                    Test::Absence(values) => {
+                        Truth::of(Some(values.contains(&text.is_none_or(str::is_empty))))
+                    }
+                }
+            }
+            Self::Tags(key, test) => match (key.texts(facts), test) {
+                (None, _) => Truth::Unknown,
+                (Some(texts), Test::Text(test)) => test.of_set(requester, &texts),
+                (Some(texts), Test::Absence(values)) => {
+                    Truth::of(Some(values.contains(&texts.is_empty())))
+                }
+            },
+            Self::User(test) => test.of_optional(requester, requester.user),
             Self::Address { networks, is_negated } => {
                 let is_listed = |address| networks.iter().any(|network| network.contains(address));
                 Truth::of(address.map(|address| is_listed(address) != *is_negated))
@@ -91,17 +157,43 @@ impl Condition {
 
     /// Whether it is `StringEquals` or `StringLike` on `s3:prefix`, without a variable.
     pub(super) fn is_plain_prefix(&self) -> bool {
-        let Self::Prefix(test) = self else { return false };
+        let Self::Listing(ListingKey::Prefix, Test::Text(test)) = self else { return false };
         !test.is_negated && !test.values.iter().any(|value| value.contains(USER_VARIABLE))
+    }
+
+    pub(super) fn tag_key(&self) -> Option<&TagKey> {
+        if let Self::Tags(key, _) = self { Some(key) } else { None }
+    }
+
+    pub(super) fn needs_version_6(&self) -> bool {
+        matches!(
+            self,
+            Self::Tags(..)
+                | Self::Listing(ListingKey::Delimiter, _)
+                | Self::Listing(_, Test::Absence(_))
+        )
+    }
+}
+
+impl TagKey {
+    /// The values of the key in a request; `None` if they are not known.
+    fn texts<'a>(&self, facts: Facts<'a>) -> Option<Vec<&'a str>> {
+        let value_of = |name: &str, tags: &'a [(String, String)]| {
+            let named = tags.iter().filter(|(key, _)| key == name);
+            named.map(|(_, value)| value.as_str()).collect()
+        };
+        Some(match self {
+            Self::Existing(name) => value_of(name, facts.existing_tags?),
+            Self::Requested(name) => value_of(name, facts.requested_tags?),
+            Self::RequestedKeys => {
+                facts.requested_tags?.iter().map(|(key, _)| key.as_str()).collect()
+            }
+        })
     }
 }
 
 impl TextTest {
-    fn evaluate(&self, requester: Requester<'_>, text: Option<&str>) -> Truth {
-        // AWS lets a negation hold for an absent key. Here, that is no reason to allow something.
-        let Some(text) = text else {
-            return if self.is_negated { Truth::Unknown } else { Truth::False };
-        };
+    fn of_text(&self, requester: Requester<'_>, text: &str) -> Truth {
         let is_match = |value: Cow<'_, str>| {
             if self.has_wildcards { matches(&value, text) } else { value == text }
         };
@@ -110,108 +202,26 @@ impl TextTest {
         let truth = truths.max().unwrap_or(Truth::False);
         if self.is_negated { truth.negated() } else { truth }
     }
-}
 
-#[derive(Deserialize, Default)]
-#[serde(deny_unknown_fields, rename_all = "PascalCase", expecting = "a condition")]
-pub(super) struct ConditionText {
-    string_equals: Option<TextKeys>,
-    string_like: Option<TextKeys>,
-    #[serde(default, deserialize_with = "not_null")]
-    string_not_equals: Option<TextKeys>,
-    #[serde(default, deserialize_with = "not_null")]
-    string_not_like: Option<TextKeys>,
-    #[serde(default, deserialize_with = "not_null")]
-    ip_address: Option<AddressKey>,
-    #[serde(default, deserialize_with = "not_null")]
-    not_ip_address: Option<AddressKey>,
-    #[serde(default, deserialize_with = "not_null")]
-    bool: Option<TlsKey>,
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields, expecting = r#"{"s3:prefix": ...} or {"aws:username": ...}"#)]
-struct TextKeys {
-    #[serde(rename = "s3:prefix", default, deserialize_with = "not_null")]
-    prefixes: Option<OneOrMore<String>>,
-    #[serde(rename = "aws:username", default, deserialize_with = "not_null")]
-    users: Option<OneOrMore<String>>,
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields, expecting = r#"{"aws:SourceIp": ...}"#)]
-struct AddressKey {
-    #[serde(rename = "aws:SourceIp", alias = "aws:SourceIP")]
-    networks: OneOrMore<String>,
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields, expecting = r#"{"aws:SecureTransport": ...}"#)]
-struct TlsKey {
-    #[serde(rename = "aws:SecureTransport")]
-    values: Value,
-}
-
-/// Refuses `null`, which would drop a condition unnoticed.
-fn not_null<'a, D: Deserializer<'a>, T: Deserialize<'a>>(json: D) -> Result<Option<T>, D::Error> {
-    T::deserialize(json).map(Some)
-}
-
-impl ConditionText {
-    pub(super) fn parse(self) -> Result<Vec<Condition>, String> {
-        let mut conditions = Vec::new();
-        for (keys, has_wildcards, is_negated) in [
-            (self.string_equals, false, false),
-            (self.string_like, true, false),
-            (self.string_not_equals, false, true),
-            (self.string_not_like, true, true),
-        ] {
-            let Some(TextKeys { prefixes, users }) = keys else { continue };
-            if prefixes.is_none() && users.is_none() {
-                return Err("a condition on strings must name s3:prefix or aws:username".into());
-            }
-            let test = |values| {
-                with_known_variables(values).map(|values| TextTest {
-                    values,
-                    has_wildcards,
-                    is_negated,
-                })
-            };
-            conditions.extend(prefixes.map(test).transpose()?.map(Condition::Prefix));
-            conditions.extend(users.map(test).transpose()?.map(Condition::User));
+    /// AWS lets a negation hold for an absent key. For a user or a listing, that is no reason to allow something here.
+    fn of_optional(&self, requester: Requester<'_>, text: Option<&str>) -> Truth {
+        match text {
+            Some(text) => self.of_text(requester, text),
+            None if self.is_negated => Truth::Unknown,
+            None => Truth::False,
         }
-        for (key, is_negated) in [(self.ip_address, false), (self.not_ip_address, true)] {
-            let Some(AddressKey { networks: OneOrMore(texts) }) = key else { continue };
-            let networks = texts.iter().map(|text| text.parse()).collect::<Result<_, String>>()?;
-            conditions.push(Condition::Address { networks, is_negated });
-        }
-        if let Some(TlsKey { values }) = self.bool {
-            conditions.push(Condition::Tls(parse_flags(&values)?));
-        }
-        Ok(conditions)
     }
-}
 
-/// Policies have truth values with and without quotes, alone and in lists.
-fn parse_flags(values: &Value) -> Result<Vec<bool>, String> {
-    let parse = |value: &Value| {
-        let quoted = value.as_str().and_then(|text| text.to_ascii_lowercase().parse().ok());
-        let flag = value.as_bool().or(quoted);
-        flag.ok_or_else(|| format!("aws:SecureTransport must be true or false, not {value}"))
-    };
-    match values {
-        Value::Array(list) if !list.is_empty() => list.iter().map(parse).collect(),
-        value => Ok(vec![parse(value)?]),
-    }
-}
-
-pub(super) fn with_known_variables(
-    OneOrMore(texts): OneOrMore<String>,
-) -> Result<Vec<String>, String> {
-    match texts.iter().find(|text| text.split(USER_VARIABLE).any(|rest| rest.contains("${"))) {
-        Some(text) => {
-            Err(format!("Synod supports no variable but {USER_VARIABLE}, unlike {text:?}"))
+    /// As in AWS, `ForAllValues` and a plain negation hold for an empty set.
+    fn of_set(&self, requester: Requester<'_>, texts: &[&str]) -> Truth {
+        if texts.is_empty() && self.is_optional {
+            return Truth::True;
         }
-        None => Ok(texts),
+        let truths = texts.iter().map(|text| self.of_text(requester, text));
+        let plain = if self.is_negated { Quantifier::All } else { Quantifier::Any };
+        match self.quantifier.unwrap_or(plain) {
+            Quantifier::All => truths.min().unwrap_or(Truth::True),
+            Quantifier::Any => truths.max().unwrap_or(Truth::False),
+        }
     }
 }

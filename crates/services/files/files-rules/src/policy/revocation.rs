@@ -74,8 +74,7 @@ fn without_user(text: &[u8], bucket: &str, name: &str) -> Result<Option<Policy>,
     if is_empty(&policy["Statement"]) {
         return Ok(None);
     }
-    let rest = Policy::parse(policy.to_string().into(), bucket);
-    rest.map(Some).map_err(|why| unreadable(bucket, why))
+    Ok(Some(Policy::read(policy.to_string().into(), bucket)))
 }
 
 /// Returns whether an `Allow` has named the user.

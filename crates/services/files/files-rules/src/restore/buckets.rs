@@ -64,6 +64,7 @@ impl State {
             has_lock,
             default_retention,
             encrypts,
+            has_bucket_key: _,
             quota_bytes,
         } = saved.settings;
         let compared = [
@@ -100,6 +101,7 @@ fn completed(own: Settings, saved: Settings) -> Settings {
         has_lock,
         default_retention: own.default_retention.or(saved.default_retention),
         encrypts: own.encrypts || saved.encrypts,
+        has_bucket_key: if own.encrypts { own.has_bucket_key } else { saved.has_bucket_key },
         quota_bytes: own.quota_bytes.or(saved.quota_bytes),
     }
 }

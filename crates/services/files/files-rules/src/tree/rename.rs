@@ -3,6 +3,7 @@
 use crate::codec::Arrival;
 use crate::entry::{has_keys, is_empty};
 use crate::limits::{ENTRY_BYTES_MAX, KEY_BYTES_MAX, RENAMED_OBJECTS_MAX, RENAMED_VERSIONS_MAX};
+use crate::policy::MovedTags;
 use crate::staging::is_staged;
 use crate::state::{decoded, name_of};
 use crate::{
@@ -236,14 +237,14 @@ impl State {
             KEY_BYTES_MAX.checked_sub(to.prefix().len()).ok_or(Refusal::KeyTooLong)?;
         let key_bytes_max = (source.len() + rest_bytes_max) as u64;
         let (mut moved, leaves_bucket) = (Summary::default(), from.bucket() != to.bucket());
-        let mut has_tags = false;
+        let mut tags = MovedTags::new(self, from, to)?;
         let mut staging_rights = Vec::new();
         for found in self.scan(from.below()) {
             let found = found?;
             let object = decoded(&found, Object::decode)?;
             moved.files += 1;
             moved.bytes += object.size;
-            has_tags |= !object.properties.tags.is_empty();
+            tags.add(&object.properties.tags);
             if moved.files > RENAMED_OBJECTS_MAX {
                 return Err(Refusal::TooManyObjects.into());
             }
@@ -268,16 +269,8 @@ impl State {
             // An object that is written meanwhile might not be encrypted, or not fit.
             entry = entry.only_if(less_than(CompareTarget::Mod(self.revision().next())));
         }
-        let of_source = |action: Action| action.below(from.bucket(), &from.prefix());
-        let of_target = |action: Action| action.below(to.bucket(), &to.prefix());
-        entry = entry.needing([Action::GET_OBJECT, Action::DELETE_OBJECT].map(of_source));
-        entry = entry.needing([of_target(Action::PUT_OBJECT)]).needing(staging_rights);
-        if has_tags {
-            entry = entry.needing([
-                of_source(Action::GET_OBJECT_TAGGING),
-                of_target(Action::PUT_OBJECT_TAGGING),
-            ]);
-        }
+        let deletion = Action::DELETE_OBJECT.below(from.bucket(), &from.prefix());
+        entry = tags.needed_by(entry, from, to).needing([deletion]).needing(staging_rights);
         let stamp = Arrival { time_ms: now.time_ms, is_private: true }.encode();
         let operation = Move { from: source, to: target, stamp };
         Ok((entry.and(TxnOperation::Move(operation)), moved))
@@ -301,7 +294,7 @@ impl State {
         }
     }
 
-    /// Deletes the source if it is a bucket. Another bucket gets its CORS configuration.
+    /// Deletes the source if it is a bucket. Another bucket gets its CORS configuration and its location.
     fn ending_bucket(&self, entry: Entry, from: &Path, to: &Path) -> Result<Entry, Error> {
         if !from.is_bucket() {
             return Ok(entry);
@@ -311,20 +304,21 @@ impl State {
             return Err(Refusal::OpenUploads.into());
         }
         let mut documents = self.documents(from.bucket())?;
-        let rules = documents.remove(&Document::Cors);
+        let carried =
+            [Document::Cors, Document::Location].map(|kind| (kind, documents.remove(&kind)));
         if !documents.is_empty() || self.bucket(from.bucket())?.settings != Settings::default() {
             return Err(Refusal::HasSettings.into());
         }
-        let cors = keys::document(Document::Cors, from.bucket());
         let entry = entry.needing([Action::DELETE_BUCKET.in_bucket(from.bucket())]);
-        let entry = entry.only_if(is_empty(uploads)).delete(keys::bucket(from.bucket()));
-        let entry = entry.if_unchanged(cors.clone()).delete(cors);
-        Ok(match rules {
-            Some(rules) if to.is_bucket() => {
-                entry.put(keys::document(Document::Cors, to.bucket()), rules)
+        let mut entry = entry.only_if(is_empty(uploads)).delete(keys::bucket(from.bucket()));
+        for (kind, text) in carried {
+            let key = keys::document(kind, from.bucket());
+            entry = entry.if_unchanged(key.clone()).delete(key);
+            if let Some(text) = text.filter(|_| to.is_bucket()) {
+                entry = entry.put(keys::document(kind, to.bucket()), text);
             }
-            _ => entry,
-        })
+        }
+        Ok(entry)
     }
 }
 

@@ -4,17 +4,17 @@ use super::tags::stored_tags;
 use super::{Call, owner};
 use crate::REGION;
 use crate::error::{Error, Result};
-use crate::limits::BUCKET_TAGS_MAX;
+use crate::limits::{BUCKET_TAGS_MAX, LOCATION_BYTES_MAX};
 use crate::payload::Payload;
 use crate::properties::{has_public_acl, tags_in};
 use crate::response::Response;
 use crate::time::xml_time;
 use crate::xml::{Document, Element};
 use std::num::NonZeroUsize;
-use synod_files_server::{Bucket, Refusal, Tags, check_s3_bucket_name};
+use synod_files_server::{Bucket, NewBucket, Refusal, Tags, check_s3_bucket_name};
 
 pub(super) async fn create(call: &Call, payload: Payload<'_>) -> Result<Response> {
-    let tags = payload.document(parse_configuration).await?;
+    let (tags, location) = payload.document(parse_configuration).await?;
     let has_lock = call.head.flag("x-amz-bucket-object-lock-enabled")?;
     // As in AWS, a new bucket blocks public access.
     if has_public_acl(&call.head)? {
@@ -24,28 +24,37 @@ pub(super) async fn create(call: &Call, payload: Payload<'_>) -> Result<Response
     if let Err(refusal) = check_s3_bucket_name(&call.head.bucket) {
         call.files.bucket(&call.access, &call.head.bucket).await.map_err(|_| refusal)?;
     }
-    let Call { files, access, head, .. } = call;
-    if has_lock || !tags.is_empty() {
-        files.create_bucket_with(access, &head.bucket, has_lock, stored_tags(&tags)).await?;
-    } else {
-        files.create_bucket(access, &head.bucket).await?;
-    }
+    let new = NewBucket { has_lock, tags: stored_tags(&tags), location: location.map(Into::into) };
+    call.files.create_bucket_with(&call.access, &call.head.bucket, new).await?;
     Ok(Response::ok().with_header("location", format!("/{}", call.head.bucket)))
 }
 
-/// Returns the tags. Any location is accepted, as is any region in a signature.
-fn parse_configuration(bytes: &[u8]) -> Result<Tags> {
+/// Returns the tags and the location. Any location is accepted, as is any region in a signature.
+fn parse_configuration(bytes: &[u8]) -> Result<(Tags, Option<String>)> {
     if bytes.is_empty() {
-        return Ok(Tags::new());
+        return Ok((Tags::new(), None));
     }
     let root =
         Element::parse_with(bytes, "CreateBucketConfiguration", &["LocationConstraint", "Tags"])?;
-    root.child("Tags", &["Tag"])?.map_or(Ok(Tags::new()), |it| tags_in(it, BUCKET_TAGS_MAX))
+    let tags = root.child("Tags", &["Tag"])?.map(|it| tags_in(it, BUCKET_TAGS_MAX)).transpose()?;
+    let location = root.text_of("LocationConstraint")?.unwrap_or_default().trim();
+    // Clients put it into their signatures.
+    let is_allowed = |byte: u8| byte.is_ascii_graphic() && !b"/,".contains(&byte);
+    if location.len() > LOCATION_BYTES_MAX || !location.bytes().all(is_allowed) {
+        return Err(Error::invalid("LocationConstraint", location, "the name of a region"));
+    }
+    Ok((tags.unwrap_or_default(), (!location.is_empty()).then(|| location.to_owned())))
+}
+
+/// The location that a bucket was created with, or else the cluster's region.
+fn region(call: &Call, bucket: &str) -> String {
+    let location = call.files.location(bucket).ok().flatten();
+    location.map_or(REGION.to_owned(), |text| String::from_utf8_lossy(&text).into_owned())
 }
 
 pub(super) async fn head(call: &Call) -> Result<Response> {
     call.files.bucket(&call.access, &call.head.bucket).await?;
-    Ok(Response::ok().with_header("x-amz-bucket-region", REGION))
+    Ok(Response::ok().with_header("x-amz-bucket-region", region(call, &call.head.bucket)))
 }
 
 pub(super) async fn delete(call: &Call) -> Result<Response> {
@@ -53,15 +62,12 @@ pub(super) async fn delete(call: &Call) -> Result<Response> {
     Ok(Response::no_content())
 }
 
-/// The continuation token is the name of the last bucket.
+/// The continuation token is the name of the last bucket. Every region has all buckets, so `bucket-region` excludes none.
 pub(super) async fn list(call: &Call) -> Result<Response> {
     let head = &call.head;
     let (prefix, after) =
         (head.parameter("prefix"), head.parameter("continuation-token").unwrap_or_default());
     let buckets_max = head.number_parameter("max-buckets")?.map_or(usize::MAX, NonZeroUsize::get);
-    if let Some(region) = head.parameter("bucket-region").filter(|region| *region != REGION) {
-        return Err(Error::invalid("bucket-region", region, REGION));
-    }
     let mut buckets = call.files.buckets(&call.access).await?;
     buckets.retain(|Bucket { name, .. }| {
         name.starts_with(prefix.unwrap_or_default()) && name.as_str() > after

@@ -14,9 +14,9 @@ const ENCRYPTION: &str = "ServerSideEncryptionConfiguration";
 const BY_DEFAULT: &str = "ApplyServerSideEncryptionByDefault";
 
 pub(super) async fn location(call: &Call) -> Result<Response> {
-    call.settings(Action::GET_BUCKET_LOCATION)
-        .await
-        .map(|_| Document::new("LocationConstraint", |_| {}).into())
+    let stored = call.files.document(&call.access, &call.head.bucket, Setting::Location).await?;
+    let location = String::from_utf8_lossy(stored.as_deref().unwrap_or_default());
+    Ok(Document::new("LocationConstraint", |xml| xml.escaped(&location)).into())
 }
 
 pub(super) async fn versioning(call: &Call) -> Result<Response> {
@@ -25,7 +25,10 @@ pub(super) async fn versioning(call: &Call) -> Result<Response> {
         Versioning::Enabled => Some("Enabled"),
         Versioning::Suspended => Some("Suspended"),
     };
-    Ok(Document::with_text(VERSIONING, "Status", status).into())
+    let document = Document::new(VERSIONING, |xml| {
+        xml.optional("Status", status).optional("MfaDelete", status.and(Some("Disabled")));
+    });
+    Ok(document.into())
 }
 
 pub(crate) fn parse_versioning(bytes: &[u8]) -> Result<BucketChange> {
@@ -39,14 +42,15 @@ pub(crate) fn parse_versioning(bytes: &[u8]) -> Result<BucketChange> {
 }
 
 pub(super) async fn encryption(call: &Call) -> Result<Response> {
-    if !call.settings(Action::GET_ENCRYPTION).await?.encrypts {
+    let settings = call.settings(Action::GET_ENCRYPTION).await?;
+    if !settings.encrypts {
         return Err(Code::ServerSideEncryptionConfigurationNotFoundError
             .because("The bucket does not encrypt by default."));
     }
     let document = Document::new(ENCRYPTION, |xml| {
         xml.element("Rule", |xml| {
             xml.element(BY_DEFAULT, |xml| _ = xml.text("SSEAlgorithm", ALGORITHM))
-                .text("BucketKeyEnabled", false);
+                .text("BucketKeyEnabled", settings.has_bucket_key);
         });
     });
     Ok(document.into())
@@ -61,10 +65,13 @@ pub(crate) fn parse_encryption(bytes: &[u8]) -> Result<BucketChange> {
         .child(BY_DEFAULT, &["SSEAlgorithm", "KMSMasterKeyID"])?
         .ok_or_else(|| rule.lacks(BY_DEFAULT))?;
     check_algorithm(default.required("SSEAlgorithm")?.trim())?;
-    match default.text_of("KMSMasterKeyID")? {
-        None | Some("") => Ok(BucketChange::Encryption(true)),
-        Some(_) => Err(Error::unsupported("KMSMasterKeyID")),
+    if default.text_of("KMSMasterKeyID")?.is_some_and(|id| !id.is_empty()) {
+        return Err(Error::unsupported("KMSMasterKeyID"));
     }
+    Ok(match rule.flag("BucketKeyEnabled")? {
+        Some(true) => BucketChange::EncryptionWithBucketKey,
+        Some(false) | None => BucketChange::Encryption(true),
+    })
 }
 
 pub(super) async fn lifecycle(call: &Call) -> Result<Response> {

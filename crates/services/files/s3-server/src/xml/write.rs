@@ -94,7 +94,7 @@ impl Writer {
 
     /// XML 1.0 cannot represent most control characters. In listings they become references, as in AWS, which many parsers
     /// accept; clients with a strict one ask for `encoding-type=url`.
-    fn escaped(&mut self, text: &str) {
+    pub(crate) fn escaped(&mut self, text: &str) {
         for character in escape(text).chars() {
             match character {
                 '\0'..='\x1f' | '\u{fffe}' | '\u{ffff}' => {
