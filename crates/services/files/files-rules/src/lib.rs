@@ -35,6 +35,7 @@ mod encryption;
 mod entry;
 mod error;
 mod events;
+mod follower;
 mod ids;
 mod keys;
 mod leased;
@@ -55,6 +56,7 @@ mod restore;
 mod rights;
 mod service;
 mod settings;
+mod sharers;
 pub mod staging;
 mod state;
 mod tree;
@@ -76,6 +78,7 @@ pub use encryption::{
 pub use entry::{Decision, Entry, Now};
 pub use error::{Error, Refusal};
 pub use events::ObjectEvent;
+pub use follower::{FOLLOWED_AGE_MAX, Follower, Notice, Notices, Subscription};
 pub use ids::{Blob, ChunkId, PieceId, Stamp, WriterId};
 pub use keys::{all_pieces, piece_in};
 pub use leased::Leased;
@@ -89,13 +92,14 @@ pub use policy::Policy;
 pub use properties::{Mode, ObjectChange, Properties, Retention, Tags};
 pub use receipts::Receipt;
 pub use records::{Bucket, Etag, Headers, Object, Piece, Run, Upload, check_headers};
-pub use restore::{Progress, RestoreScope, Survey};
+pub use restore::{BlobOwner, Progress, RestoreScope, Survey};
 pub use rights::{Action, Principal, Right, RightTags, Source};
 pub use service::FILES;
 pub use settings::{DefaultRetention, Document, PublicAccessBlock, Settings, Versioning};
 pub use state::{Counts, State};
 pub use tree::{
-    Attributes, Children, Directory, IfExists, Item, NewFile, Path, Removal, Summary, Unlink,
+    Attributes, Children, Concatenation, Directory, IfExists, Item, NewFile, Path, Removal,
+    Summary, Unlink,
 };
 pub use undelete::Undeletion;
 pub use usage::{Tally, Usage};

@@ -27,6 +27,8 @@ pub struct PutOptions {
     pub properties: Properties,
     /// How to encrypt it.
     pub encryption: Encryption,
+    /// Whether it is the copy of an object. Like a renamed one, it then has an [arrival](Object::arrived_ms), by which events tell.
+    pub is_copy: bool,
 }
 
 /// The bytes of a put.
@@ -56,7 +58,7 @@ impl Content {
             write_id: now.write_id,
             size: digests.size,
             modified_ms: now.time_ms,
-            arrived_ms: None,
+            arrived_ms: options.is_copy.then_some(now.time_ms),
             etag: Etag { md5: digests.md5, parts: 0 },
             crc64: digests.crc64(),
             checksum: checksum.map(|checksum| (checksum, ChecksumType::FullObject)),

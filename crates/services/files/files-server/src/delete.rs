@@ -10,8 +10,8 @@ use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use synod_access::Access;
 use synod_files_rules::{
-    Action, Conditions, Decision, Encryption, Name, Now, Properties, PutOptions, Refusal, Right,
-    State, Undeletion, Version, VersionId, procedures,
+    Action, Conditions, Decision, Name, Now, Properties, PutOptions, Refusal, Right, State,
+    Undeletion, Version, VersionId, procedures,
 };
 
 /// What to delete.
@@ -293,9 +293,9 @@ impl Files {
         };
         let source = self.open_for(access, name.clone(), Some(id), &[Action::GET_OBJECT]).await?;
         let old = source.object().clone();
-        let mut download = match source.clone().read(0..old.size).await {
+        let source = match source.unlock(None) {
             Err(Error::Refused(Refusal::NeedsCustomerKey)) => return Ok(None),
-            download => download?,
+            unlocked => unlocked?,
         };
         let is_public = old.properties.is_public
             && self.allows(access, &Action::PUT_OBJECT_ACL.on(&name))
@@ -309,18 +309,11 @@ impl Files {
                 tags: old.properties.tags,
                 ..Properties::default()
             },
-            encryption: Encryption::Default,
+            ..PutOptions::default()
         };
-        let copying = async {
-            let mut put = self.begin_copy(access, &source, name.clone(), options).await?;
-            while let Some(data) = download.next().await? {
-                put.write(&data).await?;
-            }
-            put.finish().await?.commit().await
-        };
-        match copying.await {
+        match Box::pin(self.copy(access, &source, &name, options)).await {
             Err(Error::Refused(Refusal::PreconditionFailed)) => Ok(Some(Undeletion::Unchanged)),
-            copied => copied.map(|_| Some(Undeletion::Complete)),
+            copied => copied.map(|()| Some(Undeletion::Complete)),
         }
     }
 }

@@ -25,6 +25,7 @@ mod buckets;
 mod cluster;
 mod collect;
 mod commit;
+mod concat;
 mod copy;
 mod definitions;
 mod delete;
@@ -39,6 +40,7 @@ mod hold;
 mod key_locks;
 mod lifecycles;
 pub mod limits;
+mod listen;
 mod local_node;
 mod master_keys;
 mod memory;
@@ -71,6 +73,7 @@ pub use files::{Files, Parts};
 pub use get::{Download, OpenObject};
 pub use grants::{Grants, ReadGrant};
 pub use hold::Hold;
+pub use listen::Listener;
 pub use master_keys::MasterKeys;
 pub use possessions::Possessions;
 pub use put::{Body, ObjectTarget, PartTarget, Put, Written};
@@ -84,8 +87,9 @@ pub use synod_files_rules::{
     ChecksumType, Children, CompletedPart, Completion, Conditions, Counts, DefaultRetention,
     Definition, DefinitionChange, DefinitionKind, DefinitionRefusal, Digests, Directory, Document,
     Encryption, Envelope, Etag, Etags, Expiry, FILES, FileChange, Hasher, Headers, IfExists, Item,
-    Key, Lifecycle, ListRequest, Listed, Mode, Name, NewBucket, NewFile, Object, ObjectChange,
-    Page, Path, Piece, Policy, Properties, PublicAccessBlock, PutOptions, RecordCheck, Refusal,
-    RestoreScope, Retention, Right, Rule, Run, Saved, Settings, State, Summary, Survey, Tags,
-    Upload, Usage, Version, VersionId, Versioning, check_bucket_name, check_s3_bucket_name, md5,
+    Key, Lifecycle, ListRequest, Listed, Mode, Name, NewBucket, NewFile, Notice, Object,
+    ObjectChange, ObjectEvent, Page, Path, Piece, Policy, Properties, PublicAccessBlock,
+    PutOptions, RecordCheck, Refusal, RestoreScope, Retention, Right, Rule, Run, Saved, Settings,
+    State, Subscription, Summary, Survey, Tags, Upload, Usage, Version, VersionId, Versioning,
+    check_bucket_name, check_s3_bucket_name, md5,
 };

@@ -69,6 +69,15 @@ pub const STREAM_PIECE_BYTES: u64 = 1 << 30;
 /// The number of downloads for each 2 GiB of a node's memory budget. Each holds a few hundred KiB.
 pub const DOWNLOADS_MAX: usize = 512;
 
+/// The number of clients that listen to events, likewise. Each holds about 100 KiB, and reads every change of its buckets.
+pub const LISTENERS_MAX: usize = 256;
+
+/// How long a listener that has read all events waits at least. On a busy node, one read then has many.
+pub(crate) const LISTENER_PAUSE: Duration = Duration::from_millis(20);
+
+/// How often a listener confirms that its node still learns of all changes.
+pub(crate) const LISTENER_CONFIRM_INTERVAL: Duration = Duration::from_secs(5);
+
 /// The number of pages of listings that it reads at a time, likewise. Each takes some MiB if its names are long.
 pub const LISTINGS_MAX: usize = 16;
 
@@ -126,6 +135,9 @@ pub(crate) const COLLECT_PAUSE: Duration = Duration::from_millis(20);
 
 /// How often the leader saves the sizes of buckets. Metrics are this old, and another node has this much history to follow.
 pub(crate) const TALLY_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The number of entries in each such interval that index what an older release has shared. Each looks at up to 1,000 versions.
+pub(crate) const INDEXING_STEPS_MAX: usize = 10;
 
 /// The number of records that a request counts itself if the leader has saved no sizes yet. That takes some milliseconds.
 pub(crate) const COUNTED_IN_REQUEST_MAX: u64 = 10_000;
@@ -195,6 +207,10 @@ pub(crate) const RESTORE_PUTS_MAX: usize = 32;
 
 /// The size of such an object, in bytes. It is in memory meanwhile.
 pub(crate) const RESTORE_BUFFERED_BYTES_MAX: u64 = 1 << 20;
+
+/// The memory in which a restore remembers the owners of saved blobs, in bytes: about 250,000 objects. Beyond it, the restore forgets
+/// them. The versions of one name then still share their bytes, but those of a renamed object do not.
+pub(crate) const RESTORE_OWNERS_BYTES_MAX: usize = 64 << 20;
 
 /// After so many records a restore waits for its puts and records its position, from which it continues after an interruption.
 pub(crate) const RESTORE_CHECKPOINT_RECORDS: usize = 1000;

@@ -4,6 +4,7 @@ use crate::cluster::Cluster;
 use crate::disks::{self, Disks};
 use crate::key_locks::KeyLocks;
 use crate::limits::{KEEP_DELETED_DEFAULT, RETENTION_MAX_DEFAULT, STREAM_PIECE_BYTES};
+use crate::listen::{Listeners, note_revisions};
 use crate::memory::Memory;
 use crate::shared::Shared;
 use crate::store::Store;
@@ -144,6 +145,7 @@ impl FilesService {
             writers: tokio::sync::Mutex::default(),
             key_locks: KeyLocks::default(),
             lifecycles: std::sync::Mutex::default(),
+            listeners: Listeners::new(&environment.memory),
             memory: Memory::new(&environment.memory),
             tally: usage::LastTally::default(),
             expired: 0.into(),
@@ -162,6 +164,7 @@ impl FilesService {
         self.spawn("watches segments", repair::watch_segments(Arc::clone(&shared)));
         self.spawn("keeps the store's note", repair::keep_note(Arc::clone(&shared)));
         self.spawn("watches the master key", master_keys::watch(Arc::clone(&shared)));
+        self.spawn("notes revisions for listeners", note_revisions(Arc::clone(&shared)));
         self.spawn("leads the files", lead_when_elected(shared, self.failure.clone()));
     }
 

@@ -5,6 +5,7 @@ use crate::disks::Disks;
 use crate::error::STOPPING;
 use crate::key_locks::KeyLocks;
 use crate::lifecycles::LifecycleCache;
+use crate::listen::Listeners;
 use crate::local_node::LocalNode;
 use crate::memory::Memory;
 use crate::repair::Backlog;
@@ -35,6 +36,7 @@ pub(crate) struct Shared {
     pub(crate) writers: tokio::sync::Mutex<Writers<LocalNode>>,
     pub(crate) key_locks: KeyLocks,
     pub(crate) lifecycles: Mutex<LifecycleCache>,
+    pub(crate) listeners: Listeners,
     pub(crate) memory: Memory,
     pub(crate) tally: LastTally,
     /// The number of versions and uploads that lifecycle rules have expired through this node.

@@ -14,6 +14,8 @@ pub(super) fn write_all(text: &mut MetricsText, files: &Files) {
     text.single("synod_files_expired_total", "counter", help, files.expired());
     let help = "Comparisons of all chunks of this member with the files.";
     text.single("synod_files_walks_total", "counter", help, files.walks());
+    let help = "Clients that listen to the events of buckets at this member.";
+    text.single("synod_files_listeners", "gauge", help, files.listeners());
     write_buckets(text, files.saved_usage().unwrap_or_default());
     write_disks(text, &files.own_disks());
 }

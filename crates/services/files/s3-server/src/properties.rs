@@ -36,6 +36,7 @@ pub(crate) fn put_options(head: &Head) -> Result<PutOptions> {
             envelope: None,
         },
         encryption: encryption::requested(head)?,
+        is_copy: false,
     })
 }
 
