@@ -48,7 +48,9 @@ impl Conditions {
         self.check_unchanged(object)?;
         let is_known = match &self.if_none_match {
             Some(etags) => etags.include(object),
-            None => self.if_modified_since.is_some_and(|since| object.modified_ms / 1000 <= since),
+            None => self
+                .if_modified_since
+                .is_some_and(|since| object.last_modified_ms() / 1000 <= since),
         };
         if is_known { Err(Refusal::NotModified) } else { Ok(()) }
     }
@@ -69,7 +71,9 @@ impl Conditions {
     fn check_unchanged(&self, object: &Object) -> Result<(), Refusal> {
         let holds = match &self.if_match {
             Some(etags) => etags.include(object),
-            None => self.if_unmodified_since.is_none_or(|since| object.modified_ms / 1000 <= since),
+            None => self
+                .if_unmodified_since
+                .is_none_or(|since| object.last_modified_ms() / 1000 <= since),
         };
         if holds { Ok(()) } else { Err(Refusal::PreconditionFailed) }
     }

@@ -68,7 +68,7 @@ pub struct Object {
     pub write_id: u64,
     /// Its size in bytes.
     pub size: u64,
-    /// When it was written, in milliseconds since 1970.
+    /// Its time in a file system, in milliseconds since 1970. A rename keeps it, and a client may set it.
     pub modified_ms: u64,
     /// When it got its name, if that may differ from `modified_ms`.
     pub arrived_ms: Option<u64>,
@@ -95,6 +95,16 @@ impl Object {
     #[must_use]
     pub fn arrival_ms(&self) -> u64 {
         self.arrived_ms.unwrap_or(self.modified_ms)
+    }
+
+    /// When its name got these contents, in milliseconds since 1970: its time for all clients but those of file systems.
+    #[must_use]
+    pub fn last_modified_ms(&self) -> u64 {
+        let arrival_ms = self.arrival_ms();
+        // A restore gives an old version a new age, but its time must keep its place among the versions.
+        let is_restored =
+            self.version.replaced_ms.is_some_and(|replaced_ms| replaced_ms <= arrival_ms);
+        if is_restored { self.since_ms().min(arrival_ms) } else { arrival_ms }
     }
 
     /// The object with its age counted from now.

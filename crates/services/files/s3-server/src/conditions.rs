@@ -18,7 +18,7 @@ pub(crate) fn of_source(head: &Head) -> Result<Conditions> {
 /// Whether `If-Range` allows a partial response.
 pub(crate) fn allows_range(head: &Head, object: &Object) -> Result<bool> {
     let matches = |text: &str| {
-        unquoted(text) == object.etag.to_string() || text == http_time(object.modified_ms)
+        unquoted(text) == object.etag.to_string() || text == http_time(object.last_modified_ms())
     };
     Ok(head.header("if-range")?.is_none_or(matches))
 }

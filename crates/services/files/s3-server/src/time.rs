@@ -17,6 +17,11 @@ pub(crate) fn xml_time(time_ms: u64) -> String {
     format!("{:.3}", timestamp(time_ms))
 }
 
+/// Like [`xml_time`], but rounded down to the second, so that it equals what [`http_time`] shows. Clients compare the two.
+pub(crate) fn xml_second(time_ms: u64) -> String {
+    xml_time(time_ms - time_ms % 1000)
+}
+
 /// Parses ISO 8601 with a zone, to milliseconds since 1970.
 pub(crate) fn parse_xml_time(name: &str, text: &str) -> Result<u64> {
     let time = text
@@ -46,6 +51,7 @@ mod tests {
     #[test]
     fn times_have_the_formats_that_clients_parse() {
         assert_eq!(xml_time(86_400_000), "1970-01-02T00:00:00.000Z");
+        assert_eq!(xml_second(86_400_999), "1970-01-02T00:00:00.000Z");
         assert_eq!(http_time(86_400_999), "Fri, 02 Jan 1970 00:00:00 GMT");
         for text in ["Fri, 02 Jan 1970 00:00:00 GMT", "Fri, 2 Jan 1970 01:00:00 +0100"] {
             assert_eq!(parse_http_time(text).unwrap().as_second(), 86_400);

@@ -38,7 +38,7 @@ pub(super) fn object(key: &str, object: &Object) -> pb::Object {
     pb::Object {
         key: key.to_owned(),
         size: object.size,
-        modified_ms: object.modified_ms,
+        modified_ms: object.last_modified_ms(),
         etag: object.etag.to_string(),
         crc64: object.crc64,
         blob: object.blob.to_string(),

@@ -4,7 +4,7 @@ use super::Call;
 use crate::checksum::{self, Shown};
 use crate::encryption::{HEADER, customer_key};
 use crate::error::{Error, Result};
-use crate::response::Response;
+use crate::response::{Response, VERSION_ID};
 use crate::storage_class;
 use crate::time::http_time;
 use crate::xml::Document;
@@ -65,7 +65,8 @@ pub(super) async fn get(call: &Call) -> Result<Response> {
         xml.optional("StorageClass", has_class.then(|| storage_class::of(&object.headers)))
             .optional("ObjectSize", has_size.then_some(object.size));
     });
+    let version_id = found.settings.is_versioned().then(|| object.version.id().to_string());
     Ok(Response::from(document)
-        .with_header("last-modified", http_time(object.modified_ms))
-        .with_version(object.version))
+        .with_header("last-modified", http_time(object.last_modified_ms()))
+        .with_headers(version_id.map(|id| (VERSION_ID, id))))
 }

@@ -14,7 +14,7 @@ use crate::range::copy_range;
 use crate::response::{Content, Response, quoted_etag};
 use crate::route::COPY_SOURCE;
 use crate::storage_class;
-use crate::time::xml_time;
+use crate::time::xml_second;
 use crate::xml::Document;
 use futures::TryFutureExt;
 use synod_files_server::{
@@ -171,7 +171,7 @@ async fn respond<T: 'static>(
 fn object_result(object: &Object) -> Document {
     let Shown { names, value, kind } = Shown::of(object);
     Document::new("CopyObjectResult", |xml| {
-        xml.text("LastModified", xml_time(object.modified_ms))
+        xml.text("LastModified", xml_second(object.last_modified_ms()))
             .text("ETag", quoted_etag(object.etag));
         xml.text(names.element, value).text("ChecksumType", kind);
     })

@@ -105,7 +105,7 @@ fn sandboxed(response: Response) -> Response {
 fn validators(status: StatusCode, object: &Object) -> Response {
     Response::empty(status)
         .with_etag(object.etag)
-        .with_header("last-modified", http_time(object.modified_ms))
+        .with_header("last-modified", http_time(object.last_modified_ms()))
 }
 
 fn not_modified(object: &Object) -> Response {

@@ -8,7 +8,7 @@ use crate::error::{Error, Result};
 use crate::head::{Head, version_id};
 use crate::response::{Response, quoted_etag};
 use crate::storage_class;
-use crate::time::xml_time;
+use crate::time::xml_second;
 use crate::xml::{Document, Writer};
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD as BASE64;
@@ -79,7 +79,7 @@ pub(super) async fn versions(call: &Call) -> Result<Response> {
 }
 
 fn write_object(xml: &mut Writer, object: &Object) {
-    xml.text("LastModified", xml_time(object.modified_ms));
+    xml.text("LastModified", xml_second(object.last_modified_ms()));
     if !object.version.is_marker {
         xml.text("ETag", quoted_etag(object.etag))
             .text("Size", object.size)
@@ -111,7 +111,7 @@ pub(super) async fn uploads(call: &Call) -> Result<Response> {
             &page,
             |_| "Upload",
             |xml, (id, upload)| {
-                xml.text("UploadId", id).text("Initiated", xml_time(upload.created_ms));
+                xml.text("UploadId", id).text("Initiated", xml_second(upload.created_ms));
                 xml.element("Initiator", owner)
                     .element("Owner", owner)
                     .text("StorageClass", storage_class::of(&upload.headers));

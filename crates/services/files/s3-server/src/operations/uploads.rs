@@ -10,7 +10,7 @@ use crate::head::Head;
 use crate::properties::put_options;
 use crate::response::{Response, quoted_etag};
 use crate::storage_class;
-use crate::time::xml_time;
+use crate::time::xml_second;
 use crate::xml::{Document, Writer};
 use synod_files_server::limits::PARTS_MAX;
 use synod_files_server::{Blob, Parts, Piece, Refusal, Upload};
@@ -66,7 +66,7 @@ pub(super) async fn list_parts(call: &Call) -> Result<Response> {
 
 /// What a client needs to list a part in its completion.
 pub(super) fn write_part(xml: &mut Writer, upload: &Upload, piece: &Piece) {
-    xml.text("LastModified", xml_time(piece.written_ms)).text("ETag", quoted_etag(piece.etag()));
+    xml.text("LastModified", xml_second(piece.written_ms)).text("ETag", quoted_etag(piece.etag()));
     if let Some(chosen) =
         upload.checksum.and_then(|(algorithm, _)| piece.digests.checksum(algorithm))
     {
