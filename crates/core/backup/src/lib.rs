@@ -45,7 +45,9 @@ mod write;
 pub use chunk::ChunkName;
 pub use directory::{Backup, BackupDirectory};
 pub use error::BackupError;
-pub use files_part::{BlobId, FileBytes, FileRecord, FilesDamage, FilesWriter, ObjectWriter};
+pub use files_part::{
+    BlobId, FileBytes, FileRecord, FilesDamage, FilesWriter, ObjectWriter, RepeatedBlobs,
+};
 pub use manifest::{
     Cluster, ClusterSettings, FilesPart, KeySpace, Manifest, Missing, Origin, Part, SavedService,
     Source,

@@ -59,8 +59,19 @@ impl EarlierBlobs {
     /// Where the bytes of a blob of this size are.
     pub(super) fn find(&self, blob: BlobId, size: u64) -> Option<Vec<Extent>> {
         let at = self.blobs.binary_search_by_key(&(blob, size), |(blob, _)| *blob).ok()?;
+        Some(self.extents_at(at))
+    }
+
+    /// Where the bytes of a blob's largest version are; nowhere if the backup lacks the blob.
+    pub(super) fn longest(&self, blob: BlobId) -> Vec<Extent> {
+        let end = self.blobs.partition_point(|((other, _), _)| *other <= blob);
+        let last = end.checked_sub(1).filter(|at| self.blobs[*at].0.0 == blob);
+        last.map(|at| self.extents_at(at)).unwrap_or_default()
+    }
+
+    fn extents_at(&self, at: usize) -> Vec<Extent> {
         let extent =
             |&(place, offset, length): &_| Extent { chunk: self.chunks[place], offset, length };
-        Some(self.extents[self.blobs[at].1.clone()].iter().map(extent).collect())
+        self.extents[self.blobs[at].1.clone()].iter().map(extent).collect()
     }
 }

@@ -1,9 +1,10 @@
 //! Puts the bytes of objects into chunks, and passes their records on in order once the chunks have names.
 
-use super::record::{Content, Extent};
+use super::record::{Content, Extent, first_bytes};
 use super::{BlobId, FileRecord, OWN_CHUNK_BYTES, SHARED_CHUNK_BYTES};
 use crate::{BackupError, ChunkName, Record};
 use bytes::Bytes;
+use std::collections::{BTreeMap, VecDeque};
 use std::mem::take;
 
 /// The memory of the records that wait for a shared chunk, in bytes. Beyond it, the chunk is written though it is small.
@@ -25,6 +26,32 @@ enum Waiting {
     Removed(Bytes),
 }
 
+/// Where the first bytes of a blob are.
+#[derive(Debug)]
+enum Place {
+    Stored(Vec<Extent>),
+    /// An offset and a length in the shared chunk.
+    InShared(u32, u32),
+}
+
+impl Place {
+    fn bytes(&self) -> u64 {
+        match self {
+            Self::Stored(extents) => extents.iter().map(|extent| u64::from(extent.length)).sum(),
+            Self::InShared(_, length) => u64::from(*length),
+        }
+    }
+
+    /// About the memory that it takes in a map, in bytes.
+    fn memory_bytes(&self) -> usize {
+        let extents = match self {
+            Self::Stored(extents) => extents.len(),
+            Self::InShared(..) => 1,
+        };
+        2 * size_of::<(BlobId, Self)>() + extents * size_of::<Extent>()
+    }
+}
+
 /// See the module's documentation.
 #[derive(Debug, Default)]
 pub(crate) struct Packer {
@@ -35,6 +62,11 @@ pub(crate) struct Packer {
     /// The stored bytes of the current object, and those that follow them.
     extents: Vec<Extent>,
     buffer: Vec<u8>,
+    /// The lengths that the next chunks of the current object get.
+    cuts: VecDeque<usize>,
+    /// The longest record so far of each blob that further records may have.
+    blobs: BTreeMap<BlobId, Place>,
+    blobs_memory_bytes: usize,
 }
 
 impl Packer {
@@ -42,6 +74,85 @@ impl Packer {
     pub(crate) fn begin_object(&mut self, extents: Vec<Extent>) {
         self.extents = extents;
         self.buffer.clear();
+        self.cuts.clear();
+    }
+
+    /// Cuts the current object as a shorter version of it was cut. Chunks are named by their content, so the two share all that is
+    /// equal.
+    pub(crate) fn cut_like(&mut self, shorter: &[Extent]) {
+        let is_whole_chunk = |extent: &&Extent| u64::from(extent.length) == extent.chunk.length();
+        let lengths =
+            shorter.iter().take_while(is_whole_chunk).map(|extent| extent.length as usize);
+        self.cuts = lengths.map(|length| length.clamp(1, OWN_CHUNK_BYTES)).collect();
+    }
+
+    /// Has it remember where the bytes of a blob go, for further records.
+    pub(crate) fn expect_sharing(&mut self, blob: BlobId) {
+        self.blobs.entry(blob).or_insert(Place::Stored(Vec::new()));
+    }
+
+    /// Forgets all blobs if they take more than so many bytes of memory.
+    pub(crate) fn limit_blobs(&mut self, memory_bytes_max: usize) {
+        if self.blobs_memory_bytes > memory_bytes_max {
+            self.blobs.clear();
+            self.blobs_memory_bytes = 0;
+        }
+    }
+
+    /// Whether [`Packer::add_shared`] can add an object of this size.
+    pub(crate) fn has(&self, blob: BlobId, size: u64) -> bool {
+        self.blobs.get(&blob).is_some_and(|place| (1..=place.bytes()).contains(&size))
+    }
+
+    /// The bytes of a blob that are in chunks with names.
+    pub(crate) fn stored_extents(&self, blob: BlobId) -> &[Extent] {
+        match self.blobs.get(&blob) {
+            Some(Place::Stored(extents)) => extents,
+            Some(Place::InShared(..)) | None => &[],
+        }
+    }
+
+    /// Adds an object with the first bytes of an earlier one.
+    pub(crate) fn add_shared(
+        &mut self,
+        sink: &mut dyn Sink,
+        record: Record,
+        blob: BlobId,
+        size: u64,
+    ) -> Result<(), BackupError> {
+        assert!(self.has(blob, size), "the caller has asked");
+        match &self.blobs[&blob] {
+            Place::Stored(extents) => {
+                let content = Content::Object(blob, first_bytes(extents, size));
+                self.add(sink, record, content)
+            }
+            Place::InShared(offset, _) => {
+                let place = (*offset, within_chunk(size as usize));
+                self.add_in_shared(sink, record, blob, place)
+            }
+        }
+    }
+
+    /// Ends the current object without a record. Further records can still have the bytes that it has got.
+    pub(crate) fn break_off(
+        &mut self,
+        sink: &mut dyn Sink,
+        blob: BlobId,
+    ) -> Result<(), BackupError> {
+        if self.blobs.contains_key(&blob) && !self.buffer.is_empty() {
+            self.end_chunk(sink)?;
+        }
+        let extents = take(&mut self.extents);
+        self.remember(blob, Place::Stored(extents));
+        Ok(())
+    }
+
+    fn remember(&mut self, blob: BlobId, place: Place) {
+        let Some(known) = self.blobs.get_mut(&blob) else { return };
+        if place.bytes() > known.bytes() {
+            self.blobs_memory_bytes += place.memory_bytes();
+            *known = place;
+        }
     }
 
     pub(crate) fn write(
@@ -50,11 +161,12 @@ impl Packer {
         mut bytes: &[u8],
     ) -> Result<(), BackupError> {
         while !bytes.is_empty() {
-            let (taken, rest) =
-                bytes.split_at(bytes.len().min(OWN_CHUNK_BYTES - self.buffer.len()));
+            let chunk_bytes = self.cuts.front().copied().unwrap_or(OWN_CHUNK_BYTES);
+            let (taken, rest) = bytes.split_at(bytes.len().min(chunk_bytes - self.buffer.len()));
             self.buffer.extend_from_slice(taken);
             bytes = rest;
-            if self.buffer.len() == OWN_CHUNK_BYTES {
+            if self.buffer.len() == chunk_bytes {
+                self.cuts.pop_front();
                 self.end_chunk(sink)?;
             }
         }
@@ -72,18 +184,26 @@ impl Packer {
             let (offset, length) =
                 (within_chunk(self.shared.len()), within_chunk(self.buffer.len()));
             self.shared.append(&mut self.buffer);
-            let record = FileRecord {
-                key: record.0,
-                metadata: record.1,
-                content: Content::Object(blob, Vec::new()),
-            };
-            return self.push(sink, Waiting::InShared(record, offset, length));
+            self.remember(blob, Place::InShared(offset, length));
+            return self.add_in_shared(sink, record, blob, (offset, length));
         }
         if !self.buffer.is_empty() {
             self.end_chunk(sink)?;
         }
+        self.remember(blob, Place::Stored(self.extents.clone()));
         let content = Content::Object(blob, take(&mut self.extents));
         self.add(sink, record, content)
+    }
+
+    fn add_in_shared(
+        &mut self,
+        sink: &mut dyn Sink,
+        (key, metadata): Record,
+        blob: BlobId,
+        (offset, length): (u32, u32),
+    ) -> Result<(), BackupError> {
+        let record = FileRecord { key, metadata, content: Content::Object(blob, Vec::new()) };
+        self.push(sink, Waiting::InShared(record, offset, length))
     }
 
     pub(crate) fn add(
@@ -121,8 +241,14 @@ impl Packer {
             Waiting::Removed(key) => sink.index(key, None),
             Waiting::Complete(record) => sink.index(record.key.clone(), Some(&record.encode())),
             Waiting::InShared(mut record, offset, length) => {
-                if let Content::Object(_, extents) = &mut record.content {
-                    extents.extend(shared.map(|chunk| Extent { chunk, offset, length }));
+                if let (Content::Object(blob, extents), Some(chunk)) = (&mut record.content, shared)
+                {
+                    extents.push(Extent { chunk, offset, length });
+                    if let Some(place) = self.blobs.get_mut(blob)
+                        && let Place::InShared(offset, length) = *place
+                    {
+                        *place = Place::Stored(vec![Extent { chunk, offset, length }]);
+                    }
                 }
                 sink.index(record.key.clone(), Some(&record.encode()))
             }

@@ -9,9 +9,12 @@ use bytes::Bytes;
 use std::collections::{BTreeSet, VecDeque};
 use std::path::PathBuf;
 
-/// The number of shared chunks that a reader keeps, each below 2 MiB. Neighbouring objects are spread over the chunks of as
-/// many backups as have added some of them.
+/// The number of chunks that a reader keeps after it has read a part of them. Neighbouring objects are spread over the chunks of
+/// as many backups as have added some of them.
 const CACHED_CHUNKS_MAX: usize = 64;
+
+/// The size of those chunks, in bytes. Shared chunks have less than 2 MiB, but an old version may end within a larger one.
+const CACHED_BYTES_MAX: usize = 128 << 20;
 
 /// Reads the bytes of objects. It is fastest in the order of their records.
 #[derive(Debug)]
@@ -73,7 +76,8 @@ impl Backup {
         self.bytes_of_files(|_| false)
     }
 
-    /// A reader that fetches the bytes of the wanted objects ahead. Read exactly these, in the order of their records.
+    /// A reader that fetches the bytes of the wanted objects ahead. Read exactly these, in the order of their records, but
+    /// no [repeated](super::RepeatedBlobs) ones.
     pub fn bytes_of_files(&self, is_wanted: impl Fn(&FileRecord) -> bool) -> FileBytes {
         FileBytes {
             directory: self.directory.clone(),
@@ -117,6 +121,11 @@ impl FileBytes {
         if length < content.len() {
             self.cached.push_front((extent.chunk, content.clone()));
             self.cached.truncate(CACHED_CHUNKS_MAX);
+            while self.cached.iter().map(|(_, content)| content.len()).sum::<usize>()
+                > CACHED_BYTES_MAX
+            {
+                self.cached.pop_back();
+            }
         }
         Ok(content.slice(offset..offset + length))
     }

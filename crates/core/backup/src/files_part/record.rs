@@ -39,6 +39,21 @@ pub(crate) struct Extent {
     pub(crate) length: u32,
 }
 
+/// The extents of the first `size` bytes of these.
+pub(crate) fn first_bytes(extents: &[Extent], size: u64) -> Vec<Extent> {
+    let mut first = Vec::new();
+    let mut rest = size;
+    for extent in extents {
+        if rest == 0 {
+            break;
+        }
+        let length = extent.length.min(u32::try_from(rest).unwrap_or(u32::MAX));
+        first.push(Extent { length, ..*extent });
+        rest -= u64::from(length);
+    }
+    first
+}
+
 impl FileRecord {
     /// Whether it is an object whose bytes the cluster had lost.
     #[must_use]

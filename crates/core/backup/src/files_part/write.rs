@@ -1,7 +1,7 @@
 //! Writes the files of a backup.
 
 use super::earlier::EarlierBlobs;
-use super::record::Content;
+use super::record::{Content, Extent};
 use super::{BlobId, Packer, Sink};
 use crate::chunk::{FILE_DATA_DIRECTORY, FILE_DIRECTORIES, FILE_INDEX_DIRECTORY};
 use crate::files::{create_directory, sync_directory};
@@ -16,12 +16,14 @@ pub struct FilesWriter<'a> {
     earlier: EarlierBlobs,
     part: FilesPart,
     packer: Packer,
+    has_versions: bool,
 }
 
 /// Takes the bytes of one object. If it is dropped before [`ObjectWriter::finish`], the backup does not have the object.
 #[derive(Debug)]
 pub struct ObjectWriter<'a, 'b> {
     files: &'b mut FilesWriter<'a>,
+    blob: BlobId,
     size: u64,
 }
 
@@ -33,6 +35,7 @@ impl BackupWriter {
             index: self.part_in(FILE_INDEX_DIRECTORY),
             part: FilesPart::default(),
             packer: Packer::default(),
+            has_versions: false,
         }
     }
 }
@@ -41,10 +44,21 @@ impl<'a> FilesWriter<'a> {
     /// Whether [`FilesWriter::add_known`] can add an object without its bytes.
     #[must_use]
     pub fn knows(&self, blob: BlobId, size: u64) -> bool {
-        self.earlier.find(blob, size).is_some()
+        self.packer.has(blob, size) || self.earlier.find(blob, size).is_some()
     }
 
-    /// Adds an object whose bytes an earlier backup has.
+    /// Notes that a bucket has versions, so that further objects may share their blobs. Each then takes about 150 bytes of memory.
+    pub fn note_versions(&mut self) {
+        self.has_versions = true;
+    }
+
+    /// Whether it [knows](FilesWriter::knows) an object once it has added one of the same blob that is not smaller.
+    #[must_use]
+    pub fn shares_blobs(&self) -> bool {
+        self.has_versions
+    }
+
+    /// Adds an object whose bytes an earlier backup or an earlier object has.
     ///
     /// # Errors
     /// See [`BackupError`].
@@ -57,9 +71,20 @@ impl<'a> FilesWriter<'a> {
         blob: BlobId,
         size: u64,
     ) -> Result<(), BackupError> {
-        let extents = self.earlier.find(blob, size).expect("the caller has asked");
         self.count_object(size);
-        self.add(record, Content::Object(blob, extents))
+        if self.packer.has(blob, size) {
+            return self.packer.add_shared(&mut self.index, record, blob, size);
+        }
+        let extents = self.earlier.find(blob, size).expect("the caller has asked");
+        self.begin_object(blob, extents);
+        self.packer.end_object(&mut self.index, record, blob)
+    }
+
+    fn begin_object(&mut self, blob: BlobId, extents: Vec<Extent>) {
+        if self.has_versions {
+            self.packer.expect_sharing(blob);
+        }
+        self.packer.begin_object(extents);
     }
 
     /// Adds a bucket. Objects come after the first one.
@@ -105,10 +130,15 @@ impl<'a> FilesWriter<'a> {
         self.add(record, Content::Lost)
     }
 
-    /// Begins an object whose bytes follow.
-    pub fn object(&mut self) -> ObjectWriter<'a, '_> {
-        self.packer.begin_object(Vec::new());
-        ObjectWriter { files: self, size: 0 }
+    /// Begins an object whose bytes follow. After an append, it stores only the new ones.
+    pub fn object(&mut self, blob: BlobId) -> ObjectWriter<'a, '_> {
+        let mut shorter = self.packer.stored_extents(blob).to_vec();
+        if shorter.is_empty() {
+            shorter = self.earlier.longest(blob);
+        }
+        self.begin_object(blob, Vec::new());
+        self.packer.cut_like(&shorter);
+        ObjectWriter { files: self, blob, size: 0 }
     }
 
     /// Adds the files to the backup, as the state of this revision. Without a record, it has none.
@@ -168,8 +198,16 @@ impl ObjectWriter<'_, '_> {
     ///
     /// # Errors
     /// See [`BackupError`].
-    pub fn finish(self, record: Record, blob: BlobId) -> Result<(), BackupError> {
+    pub fn finish(self, record: Record) -> Result<(), BackupError> {
         self.files.count_object(self.size);
-        self.files.packer.end_object(&mut self.files.index, record, blob)
+        self.files.packer.end_object(&mut self.files.index, record, self.blob)
+    }
+
+    /// Leaves the object out, but keeps the bytes that were written for its older versions.
+    ///
+    /// # Errors
+    /// See [`BackupError`].
+    pub fn break_off(self) -> Result<(), BackupError> {
+        self.files.packer.break_off(&mut self.files.index, self.blob)
     }
 }

@@ -4,7 +4,7 @@ use super::PointWriter;
 use super::point::FILES;
 use super::runs::{Overlay, RunWriter, Table};
 use super::uploads::Uploads;
-use crate::files_part::{Content, Extent, Packer, SHARED_CHUNK_BYTES, Sink};
+use crate::files_part::{Content, Extent, Packer, SHARED_CHUNK_BYTES, Sink, first_bytes};
 use crate::{BackupError, BlobId, ChunkName, FileRecord, Record};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,6 +15,10 @@ const NEEDED_BYTES_MIN: u64 = SHARED_CHUNK_BYTES / 4;
 
 /// The most bytes that one renewal reads again: more than a day of such chunks at the usual interval.
 const REPACKED_BYTES_MAX: u64 = 1 << 30;
+
+/// The memory for the places of blobs that versions share, in bytes: about 400,000 blobs. Beyond it, a point forgets them, and stores
+/// the bytes of renamed objects once for each name.
+const SHARED_BLOBS_MEMORY_BYTES_MAX: usize = 64 << 20;
 
 /// A run of an index, and where its chunks go.
 pub(super) struct IndexSink<'a>(pub(super) &'a mut RunWriter, pub(super) &'a mut Uploads);
@@ -36,7 +40,7 @@ impl FileRecord {
         matches!(self.content, Content::Object(own, _) if own == blob).then(|| self.stored_bytes())
     }
 
-    pub(super) fn stored_bytes(&self) -> u64 {
+    pub(crate) fn stored_bytes(&self) -> u64 {
         self.extents().iter().map(|extent| u64::from(extent.length)).sum()
     }
 
@@ -47,7 +51,7 @@ impl FileRecord {
     }
 
     fn shared_extent(&self) -> Option<&Extent> {
-        self.extents().first().filter(|it| Self::is_small(it.length.into()))
+        self.extents().first().filter(|_| Self::is_small(self.stored_bytes()))
     }
 
     pub(super) fn uses(&self, chunks: &BTreeSet<ChunkName>) -> bool {
@@ -171,9 +175,41 @@ impl<'a, 'b> IndexWriter<'a, 'b> {
         earlier.shared_extent().is_some_and(|it| self.sparse.contains(&it.chunk))
     }
 
-    /// Begins an object, with the bytes of an earlier record or with none.
-    pub fn begin_object(&mut self, earlier: Option<&FileRecord>) {
-        self.packer.begin_object(earlier.map(|it| it.extents().to_vec()).unwrap_or_default());
+    /// Has it remember where the bytes of the next object go, because other versions share its blob.
+    pub fn expect_sharing(&mut self, blob: BlobId) {
+        self.packer.limit_blobs(SHARED_BLOBS_MEMORY_BYTES_MAX);
+        self.packer.expect_sharing(blob);
+    }
+
+    /// Whether [`IndexWriter::add_shared`] can add an object of this size.
+    #[must_use]
+    pub fn has(&self, blob: BlobId, size: u64) -> bool {
+        self.packer.has(blob, size)
+    }
+
+    /// Adds an object whose bytes another record of this point has.
+    pub fn add_shared(
+        &mut self,
+        record: Record,
+        blob: BlobId,
+        size: u64,
+    ) -> Result<(), BackupError> {
+        self.pack(record.0.len() + record.1.len(), |packer, sink| {
+            packer.add_shared(sink, record, blob, size)
+        })
+    }
+
+    /// A record without a key that has the bytes which this point has stored of a shared blob.
+    #[must_use]
+    pub fn stored_so_far(&self, blob: BlobId) -> FileRecord {
+        let content = Content::Object(blob, self.packer.stored_extents(blob).to_vec());
+        FileRecord { key: Bytes::new(), metadata: Bytes::new(), content }
+    }
+
+    /// Begins an object, with so many of the first bytes of another record, or with none.
+    pub fn begin_object(&mut self, stored: Option<(&FileRecord, u64)>) {
+        let extents = stored.map(|(record, size)| first_bytes(record.extents(), size));
+        self.packer.begin_object(extents.unwrap_or_default());
     }
 
     /// Takes its next bytes.

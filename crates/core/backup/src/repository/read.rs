@@ -8,7 +8,7 @@ use super::prefetch::{Prefetcher, Repeats};
 use super::runs::{Overlay, decode_all};
 use super::{PointName, RecoveryKey, RestoreProgress, Store};
 use crate::read::{Wanted, or_error};
-use crate::{Backup, BackupError, ChunkName, FileRecord, Record};
+use crate::{Backup, BackupError, ChunkName, FileRecord, Record, RepeatedBlobs};
 use std::collections::{BTreeSet, VecDeque};
 use std::path::Path;
 use std::sync::Arc;
@@ -209,8 +209,12 @@ impl OpenPoint {
     /// The reader of the wanted objects, which must be read in the order of their records.
     pub(crate) fn plan_files(&self, is_wanted: &dyn Fn(&FileRecord) -> bool) -> Prefetcher {
         let mut objects = Prefetcher::new(&self.folder, Repeats::Nothing);
+        let mut blobs = RepeatedBlobs::default();
         // Their reader meets the same errors.
         for record in self.file_records().flatten() {
+            if blobs.is_repeated(&record) {
+                continue;
+            }
             if is_wanted(&record) {
                 objects.plan(record.extents());
             } else {
@@ -229,7 +233,13 @@ impl OpenPoint {
                 continue;
             }
             let records = or_error(self.table((group, kind)).map(Overlay::index));
-            let bytes = records.map(|record| Ok(record?.stored_bytes())).sum();
+            let mut blobs = RepeatedBlobs::default();
+            let new_bytes = |record: Result<FileRecord, BackupError>| {
+                let record = record?;
+                let is_repeated = kind == Kind::Files && blobs.is_repeated(&record);
+                Ok(if is_repeated { 0 } else { record.stored_bytes() })
+            };
+            let bytes = records.map(new_bytes).sum();
             let bytes: u64 = super::chunks::unless_store_fails(bytes)?.unwrap_or(0);
             if kind == Kind::Files {
                 size.files_bytes += bytes;

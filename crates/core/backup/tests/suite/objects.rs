@@ -32,9 +32,9 @@ fn write(root: &Path, cluster: u64, objects: Option<&Objects>) -> (Backup, Vec<u
                 continue;
             }
             asked.push(id);
-            let mut object = files.object();
+            let mut object = files.object([id; 16]);
             content.chunks(700_000).for_each(|piece| object.write(piece).unwrap());
-            object.finish(record, [id; 16]).unwrap();
+            object.finish(record).unwrap();
         }
         files.finish(revision).unwrap();
     } else {
@@ -68,6 +68,76 @@ fn flip(path: &Path) {
 fn keep_one(root: &Path) -> Vec<String> {
     BackupDirectory::at(root).remove_old(NonZero::<usize>::MIN).unwrap();
     BackupDirectory::at(root).list().unwrap()
+}
+
+/// Saves versions of one blob with these sizes. Returns the backup, and the sizes that it has asked for.
+fn write_versions(root: &Path, blob: &[u8], sizes: &[usize]) -> (Backup, Vec<usize>) {
+    let directory = BackupDirectory::at(root);
+    let revision = directory.list().unwrap().len() as u64;
+    let mut writer = directory.begin().unwrap();
+    writer.part().finish(SOURCE, None, &[]).unwrap();
+    let mut files = writer.files(1);
+    files.add_bucket(("b".into(), "bucket".into())).unwrap();
+    files.note_versions();
+    let mut asked = Vec::new();
+    for (number, &size) in (0..).zip(sizes) {
+        let record = (vec![b'v', number].into(), "version".into());
+        if files.knows([7; 16], size as u64) {
+            files.add_known(record, [7; 16], size as u64).unwrap();
+            continue;
+        }
+        asked.push(size);
+        let mut object = files.object([7; 16]);
+        object.write(&blob[..size]).unwrap();
+        object.finish(record).unwrap();
+    }
+    files.finish(revision).unwrap();
+    let backup = writer.finish(Cluster { id: 1, ..Cluster::default() }).unwrap().0;
+    assert!(read(&backup).values().map(Vec::as_slice).eq(sizes.iter().map(|size| &blob[..*size])));
+    (backup, asked)
+}
+
+fn data_bytes(root: &Path) -> usize {
+    files(&root.join("file-data")).iter().map(|path| fs::read(path).unwrap().len()).sum()
+}
+
+#[test]
+fn bytes_that_versions_share_are_stored_once_also_over_several_backups() {
+    let mut blob = objects(&[(1, 1_500_000)]).remove(&1).unwrap();
+    let small = tempfile::tempdir().unwrap();
+    assert_eq!(write_versions(small.path(), &blob, &[900, 900, 500]).1, [900]);
+    assert_eq!(data_bytes(small.path()), 900);
+
+    let root = tempfile::tempdir().unwrap();
+    assert_eq!(
+        write_versions(root.path(), &blob, &[1_100_000, 1_200_000, 9]).1,
+        [1_100_000, 1_200_000]
+    );
+    assert_eq!(
+        write_versions(root.path(), &blob, &[1_300_000, 1_200_000, 1_100_000]).1,
+        [1_300_000]
+    );
+    assert_eq!(data_bytes(root.path()), 1_300_000);
+
+    // A cluster that was reverted may have extended the blob with other bytes.
+    blob[1_250_000] ^= 1;
+    let (backup, _) = write_versions(root.path(), &blob, &[1_500_000, 1_260_000]);
+    keep_one(root.path());
+    assert_eq!((data_bytes(root.path()), damaged(&backup)), (1_500_000, Vec::new()));
+}
+
+#[test]
+fn the_versions_before_a_lost_append_keep_their_bytes() {
+    let root = tempfile::tempdir().unwrap();
+    let directory = BackupDirectory::at(root.path());
+    let mut writer = directory.begin().unwrap();
+    let mut files = writer.files(1);
+    files.add_bucket(("b".into(), "bucket".into())).unwrap();
+    files.note_versions();
+    let mut object = files.object([7; 16]);
+    object.write(b"intact").unwrap();
+    object.break_off().unwrap();
+    assert_eq!([6, 7].map(|size| files.knows([7; 16], size)), [true, false]);
 }
 
 #[test]
@@ -134,7 +204,7 @@ fn a_backup_that_cannot_write_leaves_the_earlier_ones_whole() {
     let mut files = writer.files(1);
     files.add_bucket(("b".into(), "bucket".into())).unwrap();
     fs::rename(root.join("file-data"), root.join("away")).unwrap();
-    assert!(matches!(files.object().write(&vec![0; 8 << 20]), Err(BackupError::Io { .. })));
+    assert!(matches!(files.object([0; 16]).write(&vec![0; 8 << 20]), Err(BackupError::Io { .. })));
     fs::rename(root.join("away"), root.join("file-data")).unwrap();
     assert_eq!(directory.list().unwrap(), [first.name()]);
     assert!(damaged(&first).is_empty());

@@ -1,4 +1,5 @@
-//! Adds the files to a point. It reads only the bytes that the point before lacks, also after a rename or an append.
+//! Adds the files to a point. It reads only the bytes that the point before lacks, also after a rename or an append, and
+//! those that versions share only once.
 
 use crate::limits::COPYING_PER_READING;
 use crate::member::{Member, unavailable};
@@ -93,30 +94,34 @@ pub(crate) fn save(
     Ok(if has_all { SavedFiles::All(saver.part) } else { SavedFiles::Some })
 }
 
-/// Finds the large blobs that a changed key had at `since`, and that a changed key has now, as after a rename or an append. Returns
-/// their records in the earlier point. A small blob is read from the cluster faster than its record is found in the store.
+/// Finds the blobs that a changed key had at `since`, and that a changed key has now, as after a rename or an append. Returns their
+/// longest records in the earlier point. It leaves out small blobs that no versions share: those are read from the cluster faster
+/// than their records are found in the store.
 fn kept_blobs(
     point: &PointWriter<'_>,
     state: &State,
     since: Revision,
     changed: &BTreeSet<Bytes>,
 ) -> Result<BTreeMap<BlobId, FileRecord>, BackupError> {
-    let large_blob_at = |key, revision| {
-        let object = state.saved_object_at(key, revision).map_err(unavailable)?;
-        let large = object.filter(|object| !FileRecord::is_small(object.stored_size()));
-        Ok::<_, BackupError>(large.map(|object| object.blob.0))
+    let wanted_blob_at = |key, revision| {
+        let Some(object) = state.saved_object_at(key, revision).map_err(unavailable)? else {
+            return Ok(None);
+        };
+        let is_wanted = !FileRecord::is_small(object.stored_size())
+            || state.is_shared(object.blob).map_err(unavailable)?;
+        Ok::<_, BackupError>(is_wanted.then_some(object.blob.0))
     };
     let mut current = BTreeSet::new();
     for key in changed {
-        current.extend(large_blob_at(key, state.revision())?);
+        current.extend(wanted_blob_at(key, state.revision())?);
     }
-    let mut kept = BTreeMap::new();
+    let mut kept = BTreeMap::<BlobId, FileRecord>::new();
     if current.is_empty() {
         return Ok(kept);
     }
     let mut earlier = None;
     for key in changed {
-        let Some(blob) = large_blob_at(key, since)? else { continue };
+        let Some(blob) = wanted_blob_at(key, since)? else { continue };
         if !current.contains(&blob) {
             continue;
         }
@@ -124,7 +129,8 @@ fn kept_blobs(
             Some(earlier) => earlier,
             unopened => unopened.insert(point.earlier_files()?),
         };
-        if let Some(record) = earlier.find(key)? {
+        let Some(record) = earlier.find(key)? else { continue };
+        if kept.get(&blob).is_none_or(|other| other.bytes_of(blob) < record.bytes_of(blob)) {
             kept.insert(blob, record);
         }
     }
@@ -207,9 +213,16 @@ impl Saver<'_, '_> {
     ) -> Result<(), BackupError> {
         let blob = object.blob.0;
         let size = object.stored_size();
-        let stored = self.find_stored_bytes(blob, size, earlier);
+        let is_shared = size > 0 && self.state.is_shared(object.blob).map_err(unavailable)?;
+        if is_shared {
+            self.index.expect_sharing(blob);
+        }
+        if self.index.has(blob, size) {
+            return self.index.add_shared(record, blob, size);
+        }
+        let stored = self.find_stored_bytes((blob, size), is_shared, earlier);
         let reused = stored.as_ref().filter(|stored| !self.index.should_move(&stored.record));
-        self.index.begin_object(reused.map(|reused| &reused.record));
+        self.index.begin_object(reused.map(|reused| (&reused.record, reused.bytes)));
         let is_copied = self.copy(name, object, reused.map_or(0, |reused| reused.bytes))?;
         if !is_copied {
             // The cluster has lost the object, but the store may still have all of it.
@@ -217,26 +230,30 @@ impl Saver<'_, '_> {
                 self.part.lost += 1;
                 return self.index.add_lost(record);
             };
-            self.index.begin_object(Some(&whole.record));
+            self.index.begin_object(Some((&whole.record, size)));
         }
         self.index.end_object(record, blob)
     }
 
-    /// What the store has already of a blob that has `size` bytes now.
+    /// The most that the store has already of the first `size` bytes of a blob. An append adds bytes to a blob, and nothing changes
+    /// those that it has.
     fn find_stored_bytes(
         &self,
-        blob: BlobId,
-        size: u64,
+        (blob, size): (BlobId, u64),
+        is_shared: bool,
         earlier: Option<FileRecord>,
     ) -> Option<StoredBytes> {
-        let record = self.kept.get(&blob).cloned().or(earlier)?;
-        if !self.index.is_intact(&record) {
-            return None;
-        }
-        let bytes = record.bytes_of(blob)?;
-        // An append adds bytes to a blob, and nothing changes those that it has.
-        let is_large_prefix = bytes < size && !FileRecord::is_small(bytes);
-        (bytes == size || is_large_prefix).then_some(StoredBytes { record, bytes })
+        let of_this_point = is_shared.then(|| self.index.stored_so_far(blob));
+        let records = [earlier, self.kept.get(&blob).cloned(), of_this_point];
+        let intact = records.into_iter().flatten().filter(|record| self.index.is_intact(record));
+        let found = intact.filter_map(|record| {
+            let bytes = record.bytes_of(blob)?.min(size);
+            Some(StoredBytes { record, bytes })
+        });
+        let longest = found.max_by_key(|stored| stored.bytes)?;
+        // A small beginning is stored again with the rest, unless old versions would keep each such copy.
+        let is_worth_keeping = is_shared || !FileRecord::is_small(longest.bytes);
+        (longest.bytes == size || is_worth_keeping).then_some(longest)
     }
 
     /// Copies an object's bytes behind the `skipped` ones. Returns `false` if no member has an intact copy.
@@ -271,7 +288,7 @@ impl Saver<'_, '_> {
     }
 }
 
-/// The first bytes of a blob, or all, in an earlier point.
+/// The first bytes of an object, or all, in an earlier record.
 struct StoredBytes {
     record: FileRecord,
     bytes: u64,

@@ -4,6 +4,7 @@ use super::cluster::ClusterExport;
 use super::without_origin;
 use crate::backup::export::NotStored;
 use crate::backup::{file_name, refused};
+use std::collections::BTreeMap;
 use std::time::Duration;
 use synod_api::synod::backup::v1::export_cluster_response::Kind as Part;
 use synod_api::synod::backup::v1::export_files_response::Kind as Sent;
@@ -15,7 +16,7 @@ use synod_files_server::{Object, Saved};
 /// How long the command waits for the member at least. That may itself wait for a member that has failed.
 const TIMEOUT_MIN: Duration = Duration::from_secs(60);
 
-/// The objects whose bytes were read from the cluster, because no earlier backup had them.
+/// The objects whose bytes were read from the cluster, because no earlier backup or object had them.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Read {
     pub(super) objects: u64,
@@ -68,31 +69,30 @@ impl Export {
         let saved = page.records.iter().map(decode).collect::<Result<Vec<_>, _>>();
         let saved =
             saved.map_err(|error| incomplete(&format!("use the member's release: {error}")))?;
-        let is_new = |files: &FilesWriter<'_>, object: &Object| {
-            !files.knows(object.blob.0, object.stored_size())
-        };
-        let wanted = (0..).zip(&saved).filter_map(|(at, saved)| {
-            matches!(saved, Saved::Object(_, object) if is_new(files, object)).then_some(at)
-        });
-        self.call
-            .send(ExportClusterRequest {
-                wanted: wanted.collect(),
-                ..ExportClusterRequest::default()
-            })
-            .await;
-        for (FileRecord { key, value }, saved) in page.records.into_iter().zip(saved) {
+        let has_versions = |saved: &Saved| matches!(saved, Saved::Bucket(bucket, _) if bucket.settings.is_versioned());
+        if saved.iter().any(has_versions) {
+            files.note_versions();
+        }
+        let wanted = wanted_places(files, &saved);
+        let request = ExportClusterRequest { wanted: wanted.clone(), ..Default::default() };
+        self.call.send(request).await;
+        for ((at, FileRecord { key, value }), saved) in (0..).zip(page.records).zip(saved) {
             if saved.needs_version_4() {
                 files.note_version_4(saved.master_key_id());
             }
             match saved {
                 Saved::Bucket(..) => files.add_bucket((key, value)).map_err(refused)?,
                 Saved::Definition(_) => files.add_definition((key, value)).map_err(refused)?,
-                Saved::Object(_, object) if is_new(files, &object) => {
+                Saved::Object(_, object) if wanted.binary_search(&at).is_ok() => {
                     self.store_object(files, (key, value), &object).await?
                 }
-                Saved::Object(_, object) => files
-                    .add_known((key, value), object.blob.0, object.stored_size())
-                    .map_err(refused)?,
+                Saved::Object(_, object) if files.knows(object.blob.0, object.stored_size()) => {
+                    files
+                        .add_known((key, value), object.blob.0, object.stored_size())
+                        .map_err(refused)?
+                }
+                // A newer version has broken off within the bytes that it shares with this one.
+                Saved::Object(..) => self.go_on_without(files, (key, value))?,
             }
         }
         Ok(())
@@ -104,7 +104,7 @@ impl Export {
         record: Record,
         object: &Object,
     ) -> Result<(), Problem> {
-        let mut writer = files.object();
+        let mut writer = files.object(object.blob.0);
         let mut crc64 =
             synod_files_server::ChecksumHasher::new(synod_files_server::Algorithm::Crc64Nvme);
         let size = object.stored_size();
@@ -114,7 +114,10 @@ impl Export {
                     crc64.update(&data);
                     writer.write(&data).map_err(refused)?;
                 }
-                Sent::Lost(_) => return self.go_on_without(files, record),
+                Sent::Lost(_) => {
+                    writer.break_off().map_err(refused)?;
+                    return self.go_on_without(files, record);
+                }
                 Sent::Page(_) | Sent::End(_) => return Err(out_of_order()),
             }
         }
@@ -123,7 +126,7 @@ impl Export {
             return Err(incomplete(&format!("{} was damaged on its way", file_name(&record.0))));
         }
         self.read = Read { objects: self.read.objects + 1, bytes: self.read.bytes + size };
-        writer.finish(record, object.blob.0).map_err(refused)
+        writer.finish(record).map_err(refused)
     }
 
     fn go_on_without(&self, files: &mut FilesWriter<'_>, record: Record) -> Result<(), Problem> {
@@ -137,6 +140,23 @@ impl Export {
         eprintln!("synod: the backup lacks {name}: no member has an intact copy");
         files.add_lost(record).map_err(refused)
     }
+}
+
+/// The places of the objects in a page whose bytes the backup lacks, and does not get with an earlier object of the page.
+fn wanted_places(files: &FilesWriter<'_>, page: &[Saved]) -> Vec<u32> {
+    let mut wanted = Vec::new();
+    let mut longest = BTreeMap::new();
+    for (at, saved) in (0..).zip(page) {
+        let Saved::Object(_, object) = saved else { continue };
+        let size = object.stored_size();
+        let coming_bytes: &mut u64 = longest.entry(object.blob).or_default();
+        let is_coming = files.shares_blobs() && (1..=*coming_bytes).contains(&size);
+        if !is_coming && !files.knows(object.blob.0, size) {
+            wanted.push(at);
+        }
+        *coming_bytes = size.max(*coming_bytes);
+    }
+    wanted
 }
 
 fn incomplete(cause: &str) -> Problem {
