@@ -172,6 +172,9 @@ def scripted() -> Iterator[Request]:
     for op in ("SETOWNER", "SETPERMISSION", "GETSERVERDEFAULTS", "GETSTATUS", "GETTRASHROOT", "GETHOMEDIRECTORY",
                "GETDELEGATIONTOKEN", "GETFILECHECKSUM", "APPEND", "getfilestatus", "mkdirs", "UNKNOWN", ""):
         yield from each(op, "f")
+    for target, sources in (("f", "g"), ("f", "d.x g"), ("f", "f"), ("f", "g g"), ("f", "g no"), ("f", "d"),
+                            ("f", "d/x"), ("no", "g"), ("d", "g"), ("no/new", "g")):
+        yield Request("CONCAT", below_top(target), {"sources": ",".join(map(below_top, sources.split()))})
     yield from each("TRUNCATE", "f", "newlength=0")
 
 

@@ -46,7 +46,8 @@ def change_setting(world: World, request: Request) -> None:
         case _:
             world.quotas.pop(bucket.name, None)
             if is_on:
-                world.quotas[bucket.name] = world.state.size(bucket.name) + world.chance.choice((8 * KIB, 300 * KIB))
+                used = world.state.distinct_size(bucket.name)
+                world.quotas[bucket.name] = used + world.chance.choice((8 * KIB, 300 * KIB))
             world.cluster.run("files", "bucket", bucket.name, f"--quota={world.quotas.get(bucket.name, 0)}")
 
 

@@ -88,6 +88,12 @@ class State:
     def size(self, bucket: str) -> int:
         return sum(len(it.content or b"") for it in self.versions() if bucket_of(it.name) == bucket)
 
+    def distinct_size(self, bucket: str) -> int:
+        """The least that a quota counts: a version may share the bytes of one that begins like it."""
+        contents = sorted({it.content or b"" for it in self.versions() if bucket_of(it.name) == bucket})
+        followed = zip(contents, [*contents[1:], b""], strict=False)
+        return sum(len(content) for content, later in followed if not later.startswith(content))
+
     def may(self, user: str, action: str, name: str) -> bool:
         settings = self.settings[bucket_of(name)]
         has_role = user == "root" or any(name.startswith(prefix) and action in ACTIONS[right]

@@ -160,7 +160,6 @@ def multipart(world: World, request: Request) -> None:
 def copy_in_parts(world: World, request: Request) -> None:
     source, name = world.any_file(), world.any_name()
     copying(request, source, name)
-    request.is_valid = not source.is_encrypted
     created = world.s3(request.user, "POST", name, b"", any_properties(world, request, name), uploads="")
     request.refusal = refusal_of(created)
     if not request.refusal:
@@ -223,6 +222,21 @@ def append(world: World, request: Request) -> None:
     request.sources[file.name] = file
     request.may_publish = file.is_public
     request.refusal = refusal_of(world.web(request.user).request("APPEND", f"/{file.name}", [more]))
+
+
+@path(3, "webhdfs-server", "concat")
+def concat(world: World, request: Request) -> None:
+    files = world.state.files()
+    pairs = [(one, other) for one in files for other in files
+             if one != other and directory_of(one) == directory_of(other)]
+    target, source = world.chance.choice(pairs or [(files[0], files[1])])
+    request.reads = [source]
+    request.results = {target.name: (target.content or b"") + (source.content or b""), source.name: None}
+    request.sources[target.name] = source if source.is_encrypted else target
+    request.may_publish = target.is_public
+    request.is_valid = bool(pairs and source.content) and (target.is_encrypted or not source.is_encrypted)
+    response = world.web(request.user).request("CONCAT", f"/{target.name}", sources=f"/{source.name}")
+    request.refusal = refusal_of(response)
 
 
 @path(7, "webhdfs-server", "rename_path")

@@ -168,8 +168,9 @@ def a_copy_stays_encrypted(step: Step) -> Iterator[object]:
 @rule
 def a_quota_holds(step: Step) -> Iterator[object]:
     for bucket, quota in step.before.quotas.items():
-        if step.after.size(bucket) > max(quota, step.before.size(bucket)):
-            yield bucket, step.after.size(bucket), quota
+        has_grown = step.after.size(bucket) > step.before.size(bucket)
+        if has_grown and step.after.distinct_size(bucket) > max(quota, step.before.distinct_size(bucket)):
+            yield bucket, step.after.distinct_size(bucket), quota
 
 
 @rule

@@ -2,6 +2,7 @@
 
 import dataclasses
 import datetime
+import email.utils
 import json
 import random
 import time
@@ -104,7 +105,7 @@ class World:
         if self.chance.randrange(20) == 0:
             self.known_settings.clear()
         listed = [key for bucket in BUCKETS for key in self.listing(bucket)]
-        self.known = {key: self.known.get(key) or self.read(*key[:3]) for key in listed}
+        self.known = {key: self.known.get(key) or self.read(*key) for key in listed}
         histories: dict[str, list[Stored]] = {}
         for version in self.known.values():
             histories.setdefault(version.name, []).append(version)
@@ -120,10 +121,12 @@ class World:
                 for it in page if it.tag.endswith(("}Version", "}DeleteMarker"))]
         return [(f"{bucket}/{key}", *rest) for key, *rest in rows]
 
-    def read(self, name: str, version: str, etag: str) -> Stored:
+    def read(self, name: str, version: str, etag: str, modified: str) -> Stored:
         if not etag:
             return Stored(name, version)
         found = self.s3("root", "GET", name, versionId=version).expect(200, f"reading {name} {version}")
+        shown = found.headers["etag"], email.utils.parsedate_to_datetime(found.headers["last-modified"])
+        expect(shown == (etag, datetime.datetime.fromisoformat(modified)), f"{name} is listed unlike {shown}")
         stored = Stored(name, version, found.body, "x-amz-server-side-encryption" in found.headers,
                         b"AllUsers" in self.s3("root", "GET", name, acl="", versionId=version).body)
         if mode := found.headers.get("x-amz-object-lock-mode"):

@@ -53,7 +53,7 @@ pub(super) fn bootstrap(world: &Rc<World>) {
     if world.scenario.copies() == Copies::Five {
         world.commit(Group::Meta, &Copies::Five.command(), None);
     }
-    let now = Now { time_ms: 0, write_id: 0, confirmed_ms: None };
+    let now = Now { time_ms: 0, write_id: 0, confirmed_ms: None, indexes_sharing: true };
     let commit = |decision| {
         let Ok(Decision::Propose(entry, ())) = decision else { panic!("no entry: {decision:?}") };
         world.commit(Group::Files, &Entry::command(&[entry]), None);

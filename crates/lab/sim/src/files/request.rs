@@ -244,7 +244,12 @@ impl Proposer for Request {
 
     async fn now(&self) -> Result<Now, Error> {
         let world = self.host.world();
-        Ok(Now { time_ms: world.time_ms(), write_id: world.draw(), confirmed_ms: None })
+        Ok(Now {
+            time_ms: world.time_ms(),
+            write_id: world.draw(),
+            confirmed_ms: None,
+            indexes_sharing: true,
+        })
     }
 
     async fn permit(&self, entries: &[Entry]) -> Result<Attempts, Error> {

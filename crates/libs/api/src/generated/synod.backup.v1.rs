@@ -43,7 +43,7 @@ pub mod export_files_response {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RestoreFilesRequest {
-    #[prost(oneof = "restore_files_request::Kind", tags = "1, 2, 3")]
+    #[prost(oneof = "restore_files_request::Kind", tags = "1, 2, 3, 4")]
     pub kind: ::core::option::Option<restore_files_request::Kind>,
 }
 /// Nested message and enum types in `RestoreFilesRequest`.
@@ -57,6 +57,10 @@ pub mod restore_files_request {
         Record(super::FileRecord),
         #[prost(bytes, tag = "3")]
         Data(::prost::bytes::Bytes),
+        /// An object whose bytes the member may have already, because an earlier record has the same blob. The member answers, and the
+        /// bytes follow only if it needs them.
+        #[prost(message, tag = "4")]
+        Offer(super::FileRecord),
     }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -74,13 +78,19 @@ pub struct RestoreFilesResponse {
     /// In the first response: the key of the last record that an earlier call has dealt with.
     #[prost(bytes = "bytes", tag = "1")]
     pub position: ::prost::bytes::Bytes,
-    /// In the second one: the objects that were created, their size, and the objects that were left out.
+    /// In the last one: the objects that were created, their size, and the objects that were left out.
     #[prost(uint64, tag = "2")]
     pub objects: u64,
     #[prost(uint64, tag = "3")]
     pub bytes: u64,
     #[prost(uint64, tag = "4")]
     pub skipped: u64,
+    /// In the first response: the client may send offers.
+    #[prost(bool, tag = "5")]
+    pub takes_offers: bool,
+    /// In the response to an offer.
+    #[prost(bool, tag = "6")]
+    pub needs_bytes: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct SurveyFilesRequest {

@@ -97,8 +97,10 @@ fn placement() -> Result<Placement> {
 
 fn load(directory: &Path, pieces: u64) -> Result<()> {
     let (engine, mut space, mut store) = open(directory)?;
-    let bucket = State(space.reader())
-        .create_bucket(BUCKET, Now { time_ms: 0, write_id: 0, confirmed_ms: None })?;
+    let bucket = State(space.reader()).create_bucket(
+        BUCKET,
+        Now { time_ms: 0, write_id: 0, confirmed_ms: None, indexes_sharing: true },
+    )?;
     apply(&mut space, &Entry::command(&[entry(bucket)]))?;
     Leased::Writer(WRITER).begin().iter().try_for_each(|command| apply(&mut space, command))?;
     for first in (0..pieces).step_by(ENTRY_PIECES as usize) {
@@ -124,7 +126,8 @@ fn put(state: &State, store: &mut ChunkStore, number: u64) -> Result<Entry> {
     let data = vec![random.draw() as u8];
     let mut hasher = Hasher::new([]);
     hasher.update(&data);
-    let now = Now { time_ms: number, write_id: random.draw(), confirmed_ms: None };
+    let now =
+        Now { time_ms: number, write_id: random.draw(), confirmed_ms: None, indexes_sharing: true };
     let blob = Blob::new(now.time_ms, std::array::from_fn(|_| random.draw() as u8));
     let (stamp, slot) =
         (Stamp { writer: WRITER, number: number as u32 }, random.draw() as u16 % SLOTS);

@@ -2,6 +2,7 @@
 //!
 //! The fields of cluster version 4 come last, and are left out if they have their defaults.
 
+use crate::usage::Sums;
 use crate::{
     Algorithm, Blob, Checksum, ChecksumType, DefaultRetention, Definition, DefinitionKind, Digests,
     Envelope, Etag, Headers, Mode, Object, Piece, Properties, PublicAccessBlock, Retention, Run,
@@ -278,18 +279,21 @@ fn read_mode(fields: &mut Reader) -> Result<Mode, DecodeError> {
     found.ok_or(DecodeError::UnknownTag("mode of a retention", tag.into()))
 }
 
-pub(crate) fn encode_usage(mut usage: Usage) -> Bytes {
+pub(crate) fn encode_usage(Sums { mut usage, shared_bytes }: Sums) -> Bytes {
     let mut out = begin();
     usage.fields().map(|it| *it).into_iter().fold(&mut out, Writer::varint);
+    if shared_bytes > 0 {
+        out.varint(shared_bytes);
+    }
     out.into_bytes()
 }
 
-pub(crate) fn decode_usage(bytes: Bytes) -> Result<Usage, DecodeError> {
+pub(crate) fn decode_usage(bytes: Bytes) -> Result<Sums, DecodeError> {
     let (fields, mut usage) = (&mut open(bytes)?, Usage::default());
     for field in usage.fields() {
         *field = fields.varint()?;
     }
-    Ok(usage)
+    Ok(Sums { usage, shared_bytes: extension(fields, Reader::varint)? })
 }
 
 /// The record of a definition. Its name is in the key.

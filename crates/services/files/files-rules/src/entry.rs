@@ -35,6 +35,8 @@ pub struct Entry {
     pub rights: Vec<Right>,
     /// A bucket that grows, and by how many bytes. The proposer checks its quota.
     pub growth: Option<(String, u64)>,
+    /// By how many bytes that bucket may exceed its quota, because the caller is about to replace an object of this size.
+    pub credit_bytes: u64,
     seen: Revision,
     witness: Option<(Bytes, Witness)>,
 }
@@ -63,6 +65,7 @@ impl Entry {
             txn: Txn::default(),
             rights: Vec::new(),
             growth: None,
+            credit_bytes: 0,
             seen: state.revision(),
             witness: None,
         }
@@ -96,6 +99,14 @@ impl Entry {
     pub(crate) fn growing(mut self, bucket: &str, bytes: u64) -> Self {
         if bytes > 0 {
             self.growth.get_or_insert_with(|| (bucket.to_owned(), 0)).1 += bytes;
+        }
+        self
+    }
+
+    /// Notes that it frees bytes of the bucket that grows.
+    pub(crate) fn freeing(mut self, bytes: u64) -> Self {
+        if let Some((_, growth)) = &mut self.growth {
+            *growth = growth.saturating_sub(bytes);
         }
         self
     }
@@ -230,4 +241,6 @@ pub struct Now {
     pub write_id: u64,
     /// The time by which locks end and data expires; `None` while the cluster time is in doubt.
     pub confirmed_ms: Option<u64>,
+    /// Whether every member keeps the index by which a bucket counts shared bytes once.
+    pub indexes_sharing: bool,
 }

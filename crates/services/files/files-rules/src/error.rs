@@ -131,6 +131,10 @@ pub enum Refusal {
     PrincipalIsNoUser,
     /// Another request has changed the file since the append began.
     ChangedDuringAppend,
+    /// The sources of a concatenation do not fit its target, for this reason.
+    InvalidSources(&'static str),
+    /// A concatenation has more than [`CONCAT_SOURCES_MAX`] sources, or too large records for one entry.
+    TooManySources,
 }
 
 impl Refusal {
@@ -231,6 +235,8 @@ impl fmt::Display for Refusal {
             Self::UploadNotEncrypted => f.write_str("the upload is not encrypted, but its bucket or the source of the copy is: begin it again, with `x-amz-server-side-encryption: AES256` (`--sse AES256`)"),
             Self::PrincipalIsNoUser => f.write_str("a principal of the policy is a role or the id of an access key, so its statement would apply to no request: name users instead, which `synod user list` shows"),
             Self::ChangedDuringAppend => f.write_str("another client has changed the file during the append, so nothing was appended"),
+            Self::InvalidSources(why) => write!(f, "nothing was concatenated, because {why}"),
+            Self::TooManySources => write!(f, "one concatenation takes at most {CONCAT_SOURCES_MAX} sources, and fewer with much metadata: concatenate them in several steps"),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! The keys of the group of files. `docs/format/files.md` lists them.
 
-use crate::{Blob, Document, Name, PieceId, Version, WriterId};
+use crate::{Blob, Document, Name, Object, PieceId, Version, WriterId, md5};
 use bytes::Bytes;
 use synod_mvcc::{KeyRange, RangeEnd};
 
@@ -19,6 +19,8 @@ pub(crate) const DEFINITIONS: &[u8] = b"t";
 pub(crate) const UPLOADS: &[u8] = b"u";
 pub(crate) const VERSIONS: &[u8] = b"v";
 pub(crate) const WRITERS: &[u8] = b"w";
+pub(crate) const SHARERS: &[u8] = b"x";
+pub(crate) const INDEXED_SHARERS: &[u8] = b"y";
 
 /// The kinds whose values are objects or delete markers.
 pub(crate) const ALL_VERSIONS: &[&[u8]] = &[OBJECTS, VERSIONS];
@@ -101,6 +103,29 @@ pub(crate) fn share(blob: Blob, owner: [u8; 16]) -> Bytes {
 
 pub(crate) fn shares_of(blob: Blob) -> KeyRange {
     prefixed(&[SHARES, &blob.0].concat())
+}
+
+/// What the keys of a blob's sharers in one bucket begin with.
+pub(crate) fn sharers(bucket: &str, blob: Blob) -> Bytes {
+    [&within(SHARERS, bucket, "")[..], &blob.0].concat().into()
+}
+
+/// The size is inverted, so that the largest version comes first.
+pub(crate) fn sharer(name: &Name, object: &Object) -> Bytes {
+    let id = md5(&old_version(name, object.version.order));
+    [&sharers(name.bucket(), object.blob)[..], &(!object.size).to_be_bytes(), &id[..8]]
+        .concat()
+        .into()
+}
+
+/// The [`sharers`] and the size in the key of a sharer; `None` for other keys.
+pub(crate) fn sharer_in(key: &[u8]) -> Option<(&[u8], u64)> {
+    if !key.starts_with(SHARERS) {
+        return None;
+    }
+    let (rest, _id) = key.split_last_chunk::<8>()?;
+    let (sharers, size) = rest.split_last_chunk()?;
+    Some((sharers, !u64::from_be_bytes(*size)))
 }
 
 pub(crate) fn receipt(until_ms: u64, request: [u8; 16]) -> Bytes {

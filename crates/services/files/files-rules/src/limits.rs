@@ -52,14 +52,17 @@ pub const ENTRY_BYTES_MAX: usize = 3 << 19;
 /// The number of revisions whose events are in memory at a time while sizes are brought up to date.
 pub(crate) const FOLLOWED_REVISIONS_MAX: i64 = 16;
 
-/// The largest file that every append copies, in bytes. So small appends to a small file do not give it thousands of pieces.
+/// The largest file that every append copies, in bytes, unless a version keeps the old copy. So small appends to a small file do not give it thousands of pieces.
 pub(crate) const APPEND_COPY_BYTES_MAX: u64 = 256 << 10;
 
-/// The number of runs from which on an append copies a file. Every append writes the record, with about 7 bytes for each.
-pub(crate) const APPEND_RUNS_MAX: usize = 1000;
+/// The number of pieces from which on an append copies a file. Every append writes the record, with up to 7 bytes for each.
+pub(crate) const APPEND_PIECES_MAX: u16 = 1000;
 
 /// The largest file that is copied for that reason, in bytes. The client waits for the copy.
 pub(crate) const APPEND_TIDY_BYTES_MAX: u64 = 1 << 30;
+
+/// The number of files that one concatenation takes up. Its entry deletes each of them.
+pub const CONCAT_SOURCES_MAX: usize = 1000;
 
 /// The length of a day, in milliseconds.
 pub const DAY_MS: u64 = 24 * 3_600_000;

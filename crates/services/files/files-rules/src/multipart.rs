@@ -2,16 +2,16 @@
 //!
 //! # Invariants
 //! Every part writes the key of its upload again. So a completion that finds that key unchanged has seen the pieces as
-//! they stay.
+//! they stay. An upload that became encrypted may have parts that are not, but no object does.
 
 use crate::entry::{Witness, deletion};
 use crate::limits::{EXPIRED_PER_STEP_MAX, PAGE_RESULTS_MAX, PART_BYTES_MIN, PARTS_MAX};
 use crate::state::{blob_of, decoded, name_of};
 use crate::versions::Size;
 use crate::{
-    Algorithm, Blob, Checksum, ChecksumType, Conditions, Decision, Document, Entry, Error, Etag,
-    Lifecycle, Name, Now, Object, Piece, PieceId, Refusal, Run, State, Upload, Version,
-    check_headers, keys, md5,
+    Algorithm, Blob, Checksum, ChecksumType, Conditions, Decision, Document, Entry, Envelope,
+    Error, Etag, Lifecycle, Name, Now, Object, Piece, PieceId, Refusal, Run, State, Upload,
+    Version, check_headers, keys, md5,
 };
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -64,6 +64,24 @@ impl State {
         Ok(Decision::Propose(entry.within(&stored), ()))
     }
 
+    /// Has the object of an upload encrypted, unless it will be anyway. The parts so far must be encrypted before the completion.
+    ///
+    /// # Errors
+    /// [`Refusal::NoSuchBucket`] or [`Refusal::NoSuchUpload`].
+    pub fn encrypt_upload(
+        &self,
+        name: &Name,
+        blob: Blob,
+        envelope: Envelope,
+    ) -> Result<Decision<()>, Error> {
+        let mut upload = self.upload(name, blob)?;
+        if upload.properties.envelope.is_some() {
+            return Ok(Decision::Done(()));
+        }
+        upload.properties.envelope = Some(envelope);
+        Ok(Decision::Propose(Entry::putting(self, keys::upload(name, blob), upload.encode()), ()))
+    }
+
     /// The upload that a part is for, before its bytes are sent.
     ///
     /// # Errors
@@ -86,21 +104,42 @@ impl State {
     pub fn put_part(&self, name: &Name, id: PieceId, piece: &Piece) -> Result<Decision<()>, Error> {
         self.check_part(name, id)?;
         let upload = self.upload_key(name, id.blob)?;
-        let entry = Entry::putting(self, keys::piece(id), piece.encode())
+        // Parts do not conflict with each other, but none may undo `encrypt_upload`.
+        let has_same_value = Compare {
+            range: KeyRange::single(upload.key.clone()),
+            operator: CompareOperator::Equal,
+            target: CompareTarget::Value(upload.value.clone()),
+        };
+        let mut entry = Entry::putting(self, keys::piece(id), piece.encode())
             .if_created(upload.key.clone(), upload.create_revision)
+            .only_if(has_same_value)
             .put(upload.key, upload.value)
             .within(&self.stored_bucket(name.bucket())?)
             .growing(
                 name.bucket(),
                 piece.digests.size.saturating_sub(self.piece(id)?.map_or(0, |it| it.digests.size)),
             );
+        entry.credit_bytes = self.credit_of_parts(name)?;
         Ok(Decision::Propose(self.while_writing(entry, piece)?, ()))
+    }
+
+    /// By how many bytes the parts for a name may exceed the quota of its bucket: what their completion frees. So an upload in parts
+    /// fits wherever a single put does.
+    ///
+    /// # Errors
+    /// [`Refusal::NoSuchBucket`].
+    pub fn credit_of_parts(&self, name: &Name) -> Result<u64, Error> {
+        if self.bucket(name.bucket())?.settings.quota_bytes.is_none() {
+            return Ok(0);
+        }
+        self.history(name)?.freed_bytes()
     }
 
     /// Makes an object of an upload. A completion that is repeated gets the same object again, while it exists.
     ///
     /// # Errors
     /// [`Refusal::NoSuchUpload`], the list does not fit the parts, or a condition does not hold.
+    /// [`Refusal::EncryptionBegan`] if the upload is encrypted, and a part is not yet.
     pub fn complete_upload(
         &self,
         name: &Name,
@@ -125,6 +164,10 @@ impl State {
         let key = keys::upload(name, blob);
         let history = self.history(name)?;
         history.settings().check_encrypted(&object).map_err(|_| Refusal::UploadNotEncrypted)?;
+        let has_plain_part = parts.iter().any(|(_, piece)| piece.digests.sealed_crc64.is_none());
+        if has_plain_part && object.properties.envelope.is_some() {
+            return Err(Refusal::EncryptionBegan.into());
+        }
         let (entry, object) =
             history.replacing(self, object, Size::Counted, &completion.conditions, now)?;
         Ok(Decision::Propose(entry.if_unchanged(key.clone()).delete(key), object))

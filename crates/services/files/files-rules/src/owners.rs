@@ -6,7 +6,7 @@
 //!   with any one share, or else with the bytes. So no two requests write the same key, whatever blobs they have.
 //! - The entry that adds a share changes the record of an owner. So an entry that takes a version for the only owner is refused.
 
-use crate::{Blob, Entry, Error, Name, Now, Object, State, keys, md5};
+use crate::{Blob, Entry, Error, History, Name, Now, Object, State, keys, md5};
 use bytes::Bytes;
 
 impl Object {
@@ -21,18 +21,23 @@ impl Object {
     }
 }
 
-impl Entry {
-    /// Counts a further owner of a version's blob.
-    pub(crate) fn sharing(self, name: &Name, object: &Object, now: Now) -> Self {
+impl History<'_> {
+    /// Counts a further owner of a version's blob. The entry must change that version's record.
+    pub(crate) fn sharing(&self, entry: Entry, object: &Object, now: Now) -> Entry {
         if !object.has_stored_bytes() {
-            return self;
+            return entry;
         }
-        self.put(keys::share(object.blob, object.owner_id(name, now)), Bytes::new())
+        let share = keys::share(object.blob, object.owner_id(&self.name, now));
+        self.indexing(entry.put(share, Bytes::new()), object, now)
     }
 }
 
 impl State {
-    pub(crate) fn is_shared(&self, blob: Blob) -> Result<bool, Error> {
+    /// Whether a blob has several owners.
+    ///
+    /// # Errors
+    /// The state cannot be read.
+    pub fn is_shared(&self, blob: Blob) -> Result<bool, Error> {
         Ok(self.first(keys::shares_of(blob))?.is_some())
     }
 

@@ -9,6 +9,7 @@ mod survey;
 mod versions;
 
 pub use survey::Survey;
+pub use versions::BlobOwner;
 
 use crate::{Decision, Entry, Error, State, keys};
 use bytes::Bytes;

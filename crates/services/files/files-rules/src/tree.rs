@@ -10,6 +10,7 @@
 
 mod append;
 mod attributes;
+mod concat;
 mod create;
 mod path;
 mod read;
@@ -17,6 +18,7 @@ mod remove;
 mod rename;
 
 pub use attributes::Attributes;
+pub use concat::Concatenation;
 pub use create::NewFile;
 pub use path::Path;
 pub use read::{Children, Directory, Item, Summary};

@@ -87,15 +87,33 @@ pub(crate) enum Size {
     Added,
     /// The bucket has had these bytes as parts, or under a name that gives them up.
     Counted,
+    /// It is a [sharer](crate::sharers) of a blob of which the bucket counts so many bytes already.
+    Shared(u64),
+}
+
+impl Size {
+    /// That of a version whose blob another one of the same bucket has, with so many bytes.
+    pub(crate) fn beside(bytes: u64, now: Now) -> Self {
+        if now.indexes_sharing { Self::Shared(bytes) } else { Self::Added }
+    }
+
+    /// How many of a version's bytes are new to its bucket.
+    pub(crate) fn added_bytes(self, object: &Object) -> u64 {
+        match self {
+            Self::Added => object.size,
+            Self::Counted => 0,
+            Self::Shared(counted_bytes) => object.size.saturating_sub(counted_bytes),
+        }
+    }
 }
 
 /// See the module's documentation.
 #[derive(Debug)]
 pub struct History<'a> {
-    state: &'a State,
+    pub(crate) state: &'a State,
     /// `None` if the entry creates it.
     bucket: Option<StoredBucket>,
-    name: Name,
+    pub(crate) name: Name,
     pub(crate) head: Option<Object>,
 }
 
@@ -263,13 +281,15 @@ impl History<'_> {
         size: Size,
         now: Now,
     ) -> Result<(Entry, Object), Error> {
-        let mut entry = self.guarding(entry, &mut object, now)?;
-        if size == Size::Added {
-            entry = entry.growing(self.name.bucket(), self.growth(object.size));
-        }
+        let entry = self.guarding(entry, &mut object, now)?;
+        let growth = size.added_bytes(&object).saturating_sub(self.freed_bytes()?);
+        let entry = entry.growing(self.name.bucket(), growth);
         let object =
             Object { write_id: now.write_id, version: self.next_version(false, now), ..object };
-        let entry = self.pushing(entry, &object, now)?;
+        let mut entry = self.pushing(entry, &object, now)?;
+        if let Size::Shared(_) = size {
+            entry = self.indexing(entry, &object, now);
+        }
         Ok((self.releasing_head(entry, now)?, object))
     }
 
@@ -334,14 +354,22 @@ impl History<'_> {
         let entry = entry.needing([Action::GET_OBJECT.on(&self.name)]);
         let mut entry = entry.needing_if(has_tags, Action::GET_OBJECT_TAGGING, &self.name);
         let leaves_bucket = self.name.bucket() != to.name.bucket();
-        let mut size = if leaves_bucket { Size::Added } else { Size::Counted };
-        if !self.keeps_head() {
-            object.properties.check_unlocked(false, now)?;
-            entry = self.unlinking(entry, now)?.0;
+        entry = self.unlinking(entry, now)?.0;
+        if self.keeps_head() {
+            entry = self.sharing(entry, &object, now);
         } else {
-            entry = self.unlinking(entry, now)?.0.sharing(&self.name, &object, now);
-            size = Size::Added;
+            object.properties.check_unlocked(false, now)?;
+            entry = self.unindexing(entry, &object);
         }
+        let is_sharer = now.indexes_sharing
+            && to.settings().is_versioned()
+            && (self.keeps_head() || self.state.is_shared(object.blob)?);
+        let size = match (is_sharer, leaves_bucket) {
+            (true, true) => Size::Shared(to.counted_bytes(object.blob)?),
+            (true, false) => Size::Shared(object.size),
+            (false, false) if !self.keeps_head() => Size::Counted,
+            (false, _) => Size::Added,
+        };
         let copy = Object { properties: object.properties.of_copy(), ..object };
         to.writing(entry, copy.arriving(now), size, now)
     }
@@ -407,13 +435,6 @@ impl History<'_> {
     ) -> Result<Entry, Error> {
         let is_bypassed = object.properties.check_unlocked(bypasses, now)?;
         let entry = entry.needing_if(is_bypassed, Action::BYPASS_GOVERNANCE, &self.name);
-        self.state.disowning(entry, &self.name, object, now)
-    }
-
-    /// By how many bytes the bucket grows with a new head of this size.
-    #[must_use]
-    pub fn growth(&self, size: u64) -> u64 {
-        let replaced = self.head.as_ref().filter(|_| !self.keeps_head());
-        size.saturating_sub(replaced.map_or(0, |head| head.size))
+        self.state.disowning(self.unindexing(entry, object), &self.name, object, now)
     }
 }

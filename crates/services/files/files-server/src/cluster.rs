@@ -4,7 +4,9 @@ use crate::Error;
 use crate::error::{STARTING, is_transient};
 use crate::limits::{RETRY_DELAY, TICK, WAIT_TIMEOUT};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
-use synod_access::{Access, AccessControl, ClusterClock, Context, Failure, GroupFinder, draw};
+use synod_access::{
+    Access, AccessControl, ClusterClock, Context, Failure, Feature, GroupFinder, draw,
+};
 use synod_catalog::{Copies, SlotTable};
 use synod_consensus::{GroupId, StoreId};
 use synod_files_rules::{Blob, FILES, Now, Placement, State};
@@ -41,7 +43,12 @@ impl Cluster {
 
     pub(crate) async fn now(&self) -> Result<Now, Error> {
         let (time_ms, write_id) = (self.clock().stamp_ms().await, u64::from_le_bytes(draw()?));
-        Ok(Now { time_ms, write_id, confirmed_ms: self.clock().confirmed_ms() })
+        let indexes_sharing = self.supports(Feature::SharedPieces);
+        Ok(Now { time_ms, write_id, confirmed_ms: self.clock().confirmed_ms(), indexes_sharing })
+    }
+
+    pub(crate) fn supports(&self, feature: Feature) -> bool {
+        self.meta.status().supports(feature)
     }
 
     /// Waits until files can be stored, and returns the node's own access to their group.

@@ -54,8 +54,9 @@ impl<'a> Request<'a> {
         for (bucket, bytes) in entries.iter().filter_map(|entry| entry.growth.as_ref()) {
             *growths.entry(bucket).or_default() += bytes;
         }
+        let credit_bytes = entries.iter().map(|entry| entry.credit_bytes).min().unwrap_or(0);
         for (bucket, bytes) in growths {
-            usage::check_quota(self.shared, bucket, bytes).await?;
+            usage::check_quota_with_credit(self.shared, bucket, bytes, credit_bytes).await?;
         }
         Ok(granted)
     }

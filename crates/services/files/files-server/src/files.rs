@@ -8,7 +8,7 @@ use synod_access::{Access, Failure, Refused};
 use synod_files_rules::limits::PAGE_RESULTS_MAX;
 use synod_files_rules::{
     Action, Algorithm, Blob, ChecksumType, Completion, Conditions, ListRequest, Name, Object,
-    ObjectChange, Page, Piece, Properties, PutOptions, Right, Upload, VersionId,
+    ObjectChange, Page, Piece, Properties, PutOptions, Refusal, Right, Upload, VersionId,
 };
 
 /// The files of a cluster, through this node. Clones are cheap.
@@ -170,10 +170,19 @@ impl Files {
         upload: Blob,
         completion: &Completion,
     ) -> Result<Object, Error> {
-        let _turn = self.shared.key_locks.take_turn(name).await;
-        self.request(access, &[Action::PUT_OBJECT.on(name).deferring_tags()])?
-            .write(|state, now| state.complete_upload(name, upload, completion, now))
-            .await
+        let complete = || async {
+            let _turn = self.shared.key_locks.take_turn(name).await;
+            self.request(access, &[Action::PUT_OBJECT.on(name).deferring_tags()])?
+                .write(|state, now| state.complete_upload(name, upload, completion, now))
+                .await
+        };
+        match complete().await {
+            Err(Error::Refused(Refusal::EncryptionBegan)) => {
+                Box::pin(self.encrypt_parts(access, name, upload)).await?;
+                complete().await
+            }
+            completed => completed,
+        }
     }
 
     /// Gives up an upload and its parts.

@@ -15,7 +15,7 @@ use synod_chunk_store::{BLOCK_BYTES, Blocks, Buffer, CHUNK_BYTES_MAX};
 use synod_files_rules::procedures::{ChunkSender, LeasedKey, check_space, choose_slot};
 use synod_files_rules::{
     Action, Algorithm, Blob, ChecksumHasher, Cipher, Content, Digests, Hasher, Key, Name, Object,
-    PLAIN_BLOCK_BYTES, Piece, PieceId, PutOptions, Refusal, Right, Upload, sealed_size,
+    PLAIN_BLOCK_BYTES, Piece, PieceId, PutOptions, Refusal, Right, State, Upload, sealed_size,
 };
 use synod_memory::Reservation;
 
@@ -131,8 +131,8 @@ impl Files {
     ) -> Result<Put<ObjectTarget>, Error> {
         let rights = self.rights_to_put(&name, &options.properties)?;
         let check = |state: &_| {
-            let history = synod_files_rules::State::check_put(state, &name, &options)?;
-            Ok((history.settings(), history.growth(body.size)))
+            let history = State::check_put(state, &name, &options)?;
+            Ok((history.settings(), body.size.saturating_sub(history.freed_bytes()?)))
         };
         let (settings, growth) = self.request(access, &rights)?.check(check).await?;
         if settings.quota_bytes.is_some() {
@@ -163,8 +163,12 @@ impl Files {
         let upload =
             self.request(access, &early)?.check(|state| state.check_part(&name, id)).await?;
         let rights = vec![Action::PUT_OBJECT.on(&name).setting_tags(&upload.properties.tags)];
-        let replaced = self.shared.cluster.state()?.piece(id)?.map_or(0, |it| it.digests.size);
-        usage::check_quota(&self.shared, name.bucket(), body.size.saturating_sub(replaced)).await?;
+        let growth = |state: &State| {
+            let replaced_bytes = state.piece(id)?.map_or(0, |piece| piece.digests.size);
+            Ok((body.size.saturating_sub(replaced_bytes), state.credit_of_parts(&name)?))
+        };
+        let (growth, credit_bytes) = self.request(access, &rights)?.check(growth).await?;
+        usage::check_quota_with_credit(&self.shared, name.bucket(), growth, credit_bytes).await?;
         body.algorithms.extend(upload.checksum.map(|(algorithm, _)| algorithm));
         let cipher = self.cipher(access, upload.properties.envelope.as_ref(), key)?;
         let common =

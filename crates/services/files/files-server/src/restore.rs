@@ -5,6 +5,8 @@
 //! - The restore of a whole backup is pending before it writes anything.
 //! - The recorded position is behind a record only once that one and all before it were dealt with.
 
+mod owners;
+
 use crate::cluster::confirm;
 use crate::limits::{
     RESTORE_BUFFERED_BYTES_MAX, RESTORE_CHECKPOINT_BYTES, RESTORE_CHECKPOINT_RECORDS,
@@ -13,24 +15,29 @@ use crate::limits::{
 use crate::shared::blocking;
 use crate::{Body, Error, Files, Put, usage};
 use bytes::{Bytes, BytesMut};
+use owners::Owners;
+use std::collections::BTreeSet;
 use synod_access::{Access, Failure};
 use synod_catalog::{is_restore_pending, set_restore_pending};
 use synod_files_rules::{
-    Action, Content, Decision, Digests, Encryption, Name, Now, Object, Piece, PieceId, Progress,
-    Refusal, RestoreScope, Saved, State, Survey,
+    Action, Blob, BlobOwner, Content, Decision, Digests, Encryption, Name, Now, Object, Piece,
+    PieceId, Progress, Refusal, RestoreScope, Saved, State, Survey,
 };
 use synod_mvcc::Revision;
 use tokio::sync::mpsc::Receiver;
+use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
 /// The progress of this backup, which does not exist, says that a restore has begun in a cluster that waited for none.
 const UNAWAITED: u64 = 0;
 
 /// What a restore reads: records in ascending order of their keys, each object followed by its stored bytes.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Debug)]
 pub enum RestoreItem {
     /// The key and value of a [`Saved`].
     Record(Bytes, Bytes),
+    /// Like a record, for an object that may share the bytes of an earlier one. Its bytes follow only if the answer is `true`.
+    Offer(Bytes, Bytes, oneshot::Sender<bool>),
     /// The next bytes of the last object.
     Data(Bytes),
 }
@@ -67,9 +74,32 @@ pub struct Restore {
     position: Bytes,
     /// The name of the last record, if that was an old version or a delete marker, and whether it was a head.
     last_versioned: Option<(Name, bool)>,
-    /// The puts of small objects. Each returns the size of its object, unless it was skipped.
-    puts: JoinSet<Result<Option<u64>, Error>>,
+    /// The puts of small objects.
+    puts: JoinSet<Result<Outcome, Error>>,
+    /// The saved blobs that those write.
+    running: BTreeSet<Blob>,
+    /// Whether the cluster has a bucket with versions, without which no blob is shared; `None` before the first object.
+    has_versions: Option<bool>,
+    owners: Owners,
     restored: Restored,
+}
+
+/// An object, old version or delete marker of the backup.
+#[derive(Debug)]
+struct SavedVersion {
+    key: Bytes,
+    name: Name,
+    object: Object,
+}
+
+/// What became of a saved version.
+#[derive(Debug)]
+struct Outcome {
+    saved_blob: Blob,
+    /// Its size, unless it was skipped.
+    created_bytes: Option<u64>,
+    /// The version that has its bytes in the cluster.
+    owner: Option<BlobOwner>,
 }
 
 #[derive(Clone, Debug)]
@@ -168,6 +198,9 @@ impl Files {
             position,
             last_versioned: None,
             puts: JoinSet::new(),
+            running: BTreeSet::new(),
+            has_versions: None,
+            owners: Owners::default(),
             restored: Restored::default(),
         })
     }
@@ -212,9 +245,13 @@ impl Restore {
     pub async fn run(mut self, mut items: Receiver<RestoreItem>) -> Result<Restored, Error> {
         let (mut records, mut bytes) = (0, 0);
         while let Some(item) = items.recv().await {
-            let RestoreItem::Record(key, value) = item else { return Err(malformed()) };
+            let (key, value, offer) = match item {
+                RestoreItem::Record(key, value) => (key, value, None),
+                RestoreItem::Offer(key, value, answer) => (key, value, Some(answer)),
+                RestoreItem::Data(_) => return Err(malformed()),
+            };
             let saved = Saved::decode(&key, value).ok().filter(|_| key > self.position);
-            bytes += self.restore(saved.ok_or_else(malformed)?, &mut items).await?;
+            bytes += self.restore(saved.ok_or_else(malformed)?, offer, &mut items).await?;
             (self.position, records) = (key, records + 1);
             if records >= RESTORE_CHECKPOINT_RECORDS || bytes >= RESTORE_CHECKPOINT_BYTES {
                 self.checkpoint().await?;
@@ -229,12 +266,14 @@ impl Restore {
     async fn restore(
         &mut self,
         saved: Saved,
+        offer: Option<oneshot::Sender<bool>>,
         items: &mut Receiver<RestoreItem>,
     ) -> Result<u64, Error> {
         let key = saved.key();
         let root = [Action::ROOT.anywhere()];
         let (name, object) = match saved {
             Saved::Object(name, object) => (name, object),
+            _ if offer.is_some() => return Err(malformed()),
             Saved::Bucket(bucket, documents) => {
                 let Target { files, access, scope, awaits_files, .. } = &self.target;
                 let request = files.request(access, &root)?;
@@ -258,7 +297,6 @@ impl Restore {
                 return Ok(0);
             }
         };
-        let size = object.stored_size();
         if object.version.is_marker || object.version.replaced_ms.is_some() {
             // An old version needs its head in place: an object, which came before all versions, or the marker just before it.
             let (last, is_head) =
@@ -271,14 +309,35 @@ impl Restore {
             }
             self.last_versioned = Some((name.clone(), is_head));
         }
+        self.restore_version(SavedVersion { key, name, object }, offer, items).await
+    }
+
+    async fn restore_version(
+        &mut self,
+        saved: SavedVersion,
+        offer: Option<oneshot::Sender<bool>>,
+        items: &mut Receiver<RestoreItem>,
+    ) -> Result<u64, Error> {
+        let size = saved.object.stored_size();
+        let mut owner = self.owner_for(&saved.object).await?;
+        if let Some(answer) = offer {
+            let outcome = self.target.create_without_bytes(&saved, owner.take()).await?;
+            // A reader that has left ends the items too.
+            let _ = answer.send(outcome.is_none());
+            if let Some(outcome) = outcome {
+                self.count(outcome);
+                return Ok(0);
+            }
+        }
         let mut source = Source { items: Some(items), buffer: Bytes::new(), rest: size };
         if size <= RESTORE_BUFFERED_BYTES_MAX {
             let (mut buffered, target) = (source.buffered().await?, self.target.clone());
             self.wait_for_puts(RESTORE_PUTS_MAX - 1).await?;
-            self.puts.spawn(async move { target.create(key, name, object, &mut buffered).await });
+            self.running.insert(saved.object.blob);
+            self.puts.spawn(async move { target.create(&saved, owner, &mut buffered).await });
         } else {
-            let created = self.target.create(key, name, object, &mut source).await?;
-            self.count(created);
+            let outcome = self.target.create(&saved, owner, &mut source).await?;
+            self.count(outcome);
         }
         while source.rest > 0 {
             source.next(u64::MAX).await?;
@@ -286,10 +345,31 @@ impl Restore {
         Ok(size)
     }
 
-    fn count(&mut self, created: Option<u64>) {
-        self.restored.objects += u64::from(created.is_some());
-        self.restored.skipped += u64::from(created.is_none());
-        self.restored.bytes += created.unwrap_or(0);
+    /// The version whose bytes a saved one can share, once the earlier records of its blob are dealt with.
+    async fn owner_for(&mut self, saved: &Object) -> Result<Option<BlobOwner>, Error> {
+        if self.has_versions.is_none() {
+            let state = self.target.files.shared.cluster.confirmed_state().await?;
+            let buckets = blocking(move || state.buckets()).await?;
+            self.has_versions = Some(buckets.iter().any(|bucket| bucket.settings.is_versioned()));
+        }
+        if saved.size == 0 {
+            return Ok(None);
+        }
+        while self.running.contains(&saved.blob) {
+            self.wait_for_puts(self.puts.len() - 1).await?;
+        }
+        Ok(self.owners.of(saved))
+    }
+
+    fn count(&mut self, Outcome { saved_blob, created_bytes, owner }: Outcome) {
+        self.restored.objects += u64::from(created_bytes.is_some());
+        self.restored.skipped += u64::from(created_bytes.is_none());
+        self.restored.bytes += created_bytes.unwrap_or(0);
+        self.running.remove(&saved_blob);
+        if let Some(owner) = owner.filter(|owner| self.has_versions == Some(true) && owner.size > 0)
+        {
+            self.owners.add(saved_blob, owner);
+        }
     }
 
     async fn wait_for_puts(&mut self, running_max: usize) -> Result<(), Error> {
@@ -334,7 +414,7 @@ impl Target {
     fn has_place(
         &self,
         state: &State,
-        (key, name, object): (&Bytes, &Name, &Object),
+        SavedVersion { key, name, object }: &SavedVersion,
         now: Now,
     ) -> Result<bool, synod_files_rules::Error> {
         let Some(version) = state.place_of(name, object.version, self.scope, now)? else {
@@ -356,35 +436,80 @@ impl Target {
             .await
     }
 
-    /// Creates a version and returns its size; `None` if it exists, or if its bucket was deleted.
+    /// Creates a version, unless it exists or its bucket was deleted.
     async fn create(
         &self,
-        key: Bytes,
-        name: Name,
-        object: Object,
+        saved: &SavedVersion,
+        owner: Option<BlobOwner>,
         source: &mut Source<'_>,
-    ) -> Result<Option<u64>, Error> {
-        match self.write(&key, &name, &object, source).await {
-            Err(Error::Refused(Refusal::NoSuchBucket)) => Ok(None),
-            created => Ok(created?.then_some(object.size)),
+    ) -> Result<Outcome, Error> {
+        if owner.is_some()
+            && let Some(outcome) = self.create_without_bytes(saved, owner).await?
+        {
+            return Ok(outcome);
         }
+        self.outcome(saved, self.write(saved, source).await)
+    }
+
+    /// Skips a version, or has it share the bytes of `owner`; `None` if it needs its own.
+    async fn create_without_bytes(
+        &self,
+        saved: &SavedVersion,
+        owner: Option<BlobOwner>,
+    ) -> Result<Option<Outcome>, Error> {
+        let decide = |state: &State, now| {
+            if !self.has_place(state, saved, now)? {
+                return Ok(Decision::Done(None));
+            }
+            let owner = owner.as_ref().ok_or(Refusal::NoSuchVersion)?;
+            state.restore_shared_version((&saved.name, &saved.object), owner, self.scope, now)
+        };
+        match self.files.request(&self.access, &[Action::ROOT.anywhere()])?.write(decide).await {
+            Err(Error::Refused(Refusal::NoSuchVersion)) => Ok(None),
+            created => self.outcome(saved, created).map(Some),
+        }
+    }
+
+    fn outcome(
+        &self,
+        saved: &SavedVersion,
+        created: Result<Option<Object>, Error>,
+    ) -> Result<Outcome, Error> {
+        let SavedVersion { name, object, .. } = saved;
+        let mut outcome = Outcome { saved_blob: object.blob, created_bytes: None, owner: None };
+        let has_bytes = match created {
+            Ok(Some(created)) => {
+                outcome.created_bytes = Some(created.size);
+                Some(created)
+            }
+            // The cluster that the backup is of may still have the version.
+            Ok(None) => {
+                let state = self.files.shared.cluster.state()?;
+                let existing =
+                    state.history(name).and_then(|history| history.find(Some(object.version.id())));
+                existing.ok().flatten().filter(|existing| existing.blob == object.blob)
+            }
+            Err(Error::Refused(Refusal::NoSuchBucket)) => None,
+            Err(error) => return Err(error),
+        };
+        outcome.owner = has_bytes.map(|version| BlobOwner::of(name, &version));
+        Ok(outcome)
     }
 
     async fn write(
         &self,
-        key: &Bytes,
-        name: &Name,
-        object: &Object,
+        saved: &SavedVersion,
         source: &mut Source<'_>,
-    ) -> Result<bool, Error> {
+    ) -> Result<Option<Object>, Error> {
+        let SavedVersion { name, object, .. } = saved;
         let (Self { files, access, .. }, root) = (self, [Action::ROOT.anywhere()]);
         let (request, now) = (files.request(access, &root)?, files.shared.cluster.now().await?);
-        let settings = |state: &State| match self.has_place(state, (key, name, object), now)? {
+        let settings = |state: &State| match self.has_place(state, saved, now)? {
             true => Ok(state.bucket(name.bucket())?.settings),
             false => Err(Refusal::AlreadyExists.into()),
         };
         let settings = match request.check(settings).await {
-            Err(Error::Refused(Refusal::AlreadyExists)) => return Ok(false),
+            Err(Error::Refused(Refusal::AlreadyExists)) => return Ok(None),
             checked => checked?,
         };
         let is_sealed = object.properties.envelope.is_some();
@@ -421,14 +546,14 @@ impl Target {
             // It keeps the chunks until they are committed.
             written.push(piece);
         }
-        let decide = |state: &State, now| match self.has_place(state, (key, name, object), now)? {
+        let decide = |state: &State, now| match self.has_place(state, saved, now)? {
             true => state.restore_version(
                 (name, object),
                 (blob, &contents, new_envelope),
                 self.scope,
                 now,
             ),
-            false => Ok(Decision::Done(false)),
+            false => Ok(Decision::Done(None)),
         };
         request.write(decide).await
     }

@@ -10,8 +10,8 @@ use crate::{Body, Error, Files, OpenObject, usage};
 use bytes::Bytes;
 use synod_access::Access;
 use synod_files_rules::{
-    Action, Cipher, Content, Decision, Encryption, Envelope, Hasher, Name, NewFile, Object,
-    PieceId, Refusal, State,
+    Action, Cipher, Concatenation, Content, Decision, Encryption, Envelope, Hasher, Name, NewFile,
+    Object, PieceId, Refusal, State,
 };
 
 /// How often a stream checks the quota of its bucket, in bytes.
@@ -33,8 +33,10 @@ pub struct FileStream {
     written: Vec<Written<()>>,
     /// The number of the client's bytes so far.
     size: u64,
-    /// The size of the file that it replaces.
+    /// The size of the files that it replaces.
     freed_bytes: u64,
+    /// Set for an append whose bytes are those of these files.
+    concatenated: Option<(Concatenation, Vec<Object>)>,
 }
 
 #[derive(Debug)]
@@ -70,7 +72,7 @@ impl Files {
         let name = file.path.name()?;
         let history = state.history(&name).ok();
         let settings = history.as_ref().map(|it| it.settings()).unwrap_or_default();
-        let freed_bytes = history.map_or(0, |it| u64::MAX - it.growth(u64::MAX));
+        let freed_bytes = history.map_or(Ok(0), |history| history.freed_bytes())?;
         let (envelope, cipher) = self.new_envelope(&Encryption::Default, settings).await?.unzip();
         let stream = self.stream(
             access,
@@ -90,8 +92,7 @@ impl Files {
         let (object, state) =
             request.check(|state| Ok((state.appendable(&name, now)?, State::clone(state)))).await?;
         let cipher = self.cipher(access, object.properties.envelope.as_ref(), None)?;
-        let is_copied = object.is_copied_by_append() || state.has_further_pieces(&object)?;
-        let (next, copied) = if is_copied {
+        let (next, copied) = if state.is_copied_by_append(&name, &object)? {
             let open =
                 OpenObject::new(self, (access, rights), name.clone(), object.clone(), &state)?;
             (PieceId { blob: cluster.new_blob()?, part: 1 }, Some(Box::new(open)))
@@ -123,11 +124,22 @@ impl Files {
             written,
             size: 0,
             freed_bytes: 0,
+            concatenated: None,
         }
     }
 }
 
 impl FileStream {
+    /// Makes an append delete the files whose bytes it gets, which frees so many bytes.
+    pub(crate) fn taking_up(
+        self,
+        request: Concatenation,
+        sources: Vec<Object>,
+        freed_bytes: u64,
+    ) -> Self {
+        Self { concatenated: Some((request, sources)), freed_bytes, ..self }
+    }
+
     /// Takes the next bytes. Waits while the stores are behind, and fails once the caller's right is withdrawn.
     pub async fn write(&mut self, bytes: &[u8]) -> Result<(), Error> {
         if bytes.is_empty() {
@@ -200,7 +212,8 @@ impl FileStream {
         if let Some(head) = self.head.take() {
             self.begin_piece(head.len() as u64, true).await?.write(&head).await?;
         }
-        let Self { files, access, name, target, next, current, mut written, .. } = self;
+        let Self { files, access, name, target, next, current, mut written, concatenated, .. } =
+            self;
         if let Some(last) = current {
             written.push(last.finish_early().await?);
         }
@@ -211,7 +224,12 @@ impl FileStream {
             Target::New(file, envelope) => {
                 state.create_file(file, (blob, &contents), *envelope, now)
             }
-            Target::Append(begun, _) => state.append(&appended, begun, (blob, &contents), now),
+            Target::Append(begun, _) => match &concatenated {
+                Some((request, sources)) => {
+                    state.concat(request, (begun, sources), (blob, &contents), now)
+                }
+                None => state.append(&appended, begun, (blob, &contents), now),
+            },
         };
         files.change(&access, &rights, decide).await
     }

@@ -323,7 +323,7 @@ impl Files {
 
     /// Whether a member that no longer responds has just carried out the same request, so that its response may be lost. While
     /// that member lives, the same request is that of another client, and only one of them may succeed.
-    async fn was_unanswered(&self, receipt: Receipt) -> Result<bool, Error> {
+    pub(crate) async fn was_unanswered(&self, receipt: Receipt) -> Result<bool, Error> {
         let Some(gateway) = self
             .shared
             .cluster

@@ -1,7 +1,7 @@
 //! Keeps the sizes of buckets up to date, and checks quotas by them. A task of the leader saves them.
 
 use crate::Error;
-use crate::limits::{COUNTED_IN_REQUEST_MAX, TALLY_INTERVAL};
+use crate::limits::{COUNTED_IN_REQUEST_MAX, INDEXING_STEPS_MAX, TALLY_INTERVAL};
 use crate::shared::{Shared, blocking};
 use synod_access::Access;
 use synod_files_rules::{Entry, Refusal, State, Tally};
@@ -48,19 +48,34 @@ fn tally_of(state: &State, known: Option<Tally>) -> Result<Option<Tally>, Error>
 
 /// Refuses to add so many bytes to a bucket beyond its quota. Requests that are under way at the same time do not see each other.
 pub(crate) async fn check_quota(shared: &Shared, bucket: &str, bytes: u64) -> Result<(), Error> {
-    if exceeded_quota(shared, bucket, bytes).await?.is_none() {
+    check_quota_with_credit(shared, bucket, bytes, 0).await
+}
+
+/// Like [`check_quota`], with a quota that is higher by [`Entry::credit_bytes`].
+pub(crate) async fn check_quota_with_credit(
+    shared: &Shared,
+    bucket: &str,
+    bytes: u64,
+    credit_bytes: u64,
+) -> Result<(), Error> {
+    if exceeded_quota(shared, bucket, bytes, credit_bytes).await?.is_none() {
         return Ok(());
     }
     // The local state may lack a deletion or a new quota that was acknowledged.
     shared.cluster.confirmed_state().await?;
-    match exceeded_quota(shared, bucket, bytes).await? {
+    match exceeded_quota(shared, bucket, bytes, credit_bytes).await? {
         Some(quota_bytes) => Err(Refusal::QuotaExceeded(quota_bytes).into()),
         None => Ok(()),
     }
 }
 
 /// The bucket's quota in bytes, if adding `bytes` would exceed it by the local state.
-async fn exceeded_quota(shared: &Shared, bucket: &str, bytes: u64) -> Result<Option<u64>, Error> {
+async fn exceeded_quota(
+    shared: &Shared,
+    bucket: &str,
+    bytes: u64,
+    credit_bytes: u64,
+) -> Result<Option<u64>, Error> {
     let Ok(found) = shared.cluster.state()?.bucket(bucket) else { return Ok(None) };
     let Some(quota_bytes) = found.settings.quota_bytes else { return Ok(None) };
     if bytes == 0 {
@@ -68,7 +83,8 @@ async fn exceeded_quota(shared: &Shared, bucket: &str, bytes: u64) -> Result<Opt
     }
     let bytes_in = |tally: &Tally| tally.buckets.get(bucket).map_or(0, |usage| usage.total_bytes());
     let used_bytes = read(shared, bytes_in).await?.unwrap_or(0);
-    Ok((used_bytes.saturating_add(bytes) > quota_bytes).then_some(quota_bytes))
+    let needed_bytes = used_bytes.saturating_add(bytes).saturating_sub(credit_bytes);
+    Ok((needed_bytes > quota_bytes).then_some(quota_bytes))
 }
 
 /// Saves the tally from time to time, while this node leads. Runs until it is dropped.
@@ -86,7 +102,19 @@ pub(crate) async fn keep_saved(shared: &Shared, node: &Access) {
     }
 }
 
+/// Takes some steps of [`State::index_old_sharers`].
+async fn index_old_sharers(shared: &Shared, node: &Access) -> Result<(), Error> {
+    for _ in 0..INDEXING_STEPS_MAX {
+        let state = shared.cluster.state()?;
+        let now = shared.cluster.now().await?;
+        let Some(entry) = blocking(move || state.index_old_sharers(now)).await? else { break };
+        node.propose(&Entry::command(&[entry])).await?;
+    }
+    Ok(())
+}
+
 async fn save(shared: &Shared, node: &Access) -> Result<(), Error> {
+    index_old_sharers(shared, node).await?;
     let state = shared.cluster.state()?;
     let is_current = match state.tally_revision()? {
         Some(revision) => revision == state.revision(),

@@ -19,6 +19,7 @@ use synod_frontend::grpc::{panicked, status};
 use synod_service::ServiceBase;
 use synod_service::errors::invalid;
 use tokio::sync::mpsc::{self, Sender};
+use tokio::sync::oneshot;
 use tokio::time::timeout;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Request, Response, Status, Streaming};
@@ -221,11 +222,15 @@ async fn receive(
     time_limit: Duration,
 ) -> Result<(), Status> {
     // A client that has left ends the requests too.
-    let first = RestoreFilesResponse { position: restore.position(), ..Default::default() };
+    let first = RestoreFilesResponse {
+        position: restore.position(),
+        takes_offers: true,
+        ..Default::default()
+    };
     let _ = client.send(first).await;
     let (items, received) = mpsc::channel(QUEUED_MESSAGES_MAX);
     let (passed, restored) =
-        tokio::join!(pass_on(requests, items, time_limit), restore.run(received));
+        tokio::join!(pass_on(requests, items, &client, time_limit), restore.run(received));
     passed?;
     let synod_files_server::Restored { objects, bytes, skipped } = restored.map_err(status_of)?;
     let _ =
@@ -237,6 +242,7 @@ async fn receive(
 async fn pass_on(
     mut requests: Streaming<pb::RestoreFilesRequest>,
     items: Sender<RestoreItem>,
+    client: &Sender<RestoreFilesResponse>,
     time_limit: Duration,
 ) -> Result<(), Status> {
     loop {
@@ -248,6 +254,14 @@ async fn pass_on(
             None => return Ok(()),
             Some(Some(Received::Record(record))) => RestoreItem::Record(record.key, record.value),
             Some(Some(Received::Data(data))) => RestoreItem::Data(data),
+            Some(Some(Received::Offer(record))) => {
+                let (answer, answered) = oneshot::channel();
+                let _ = items.send(RestoreItem::Offer(record.key, record.value, answer)).await;
+                let Ok(needs_bytes) = answered.await else { return Ok(()) };
+                let response = RestoreFilesResponse { needs_bytes, ..Default::default() };
+                client.send_timeout(response, time_limit).await.map_err(|_| stalled(time_limit))?;
+                continue;
+            }
             Some(Some(Received::Start(_)) | None) => return Err(unexpected()),
         };
         let _ = items.send(item).await;

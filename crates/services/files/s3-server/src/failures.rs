@@ -96,6 +96,8 @@ fn code_of(refusal: Refusal) -> Code {
         | Refusal::HasSettings
         | Refusal::NotEncrypted
         | Refusal::ChangedDuringAppend
+        | Refusal::InvalidSources(_)
+        | Refusal::TooManySources
         | Refusal::StreamTooLong => Code::InvalidRequest,
         // Another node, or another attempt, may succeed.
         Refusal::WriterEnded | Refusal::EncryptionBegan | Refusal::OtherMasterKey(_) => {

@@ -15,6 +15,7 @@ pub(crate) enum Exception {
     AccessControl,
     FileAlreadyExists,
     FileNotFound,
+    HadoopIllegalArgument,
     IllegalArgument,
     InvalidPath,
     Io,
@@ -45,7 +46,9 @@ impl Exception {
         let cause = match self {
             Self::Security => Cause::Login,
             Self::AccessControl => Cause::Denied,
-            Self::IllegalArgument | Self::InvalidPath | Self::Io => Cause::Invalid,
+            Self::HadoopIllegalArgument | Self::IllegalArgument | Self::InvalidPath | Self::Io => {
+                Cause::Invalid
+            }
             Self::UnsupportedOperation => Cause::Unsupported,
             Self::Retriable
             | Self::Runtime
@@ -69,6 +72,7 @@ impl Exception {
             Self::AccessControl => "org.apache.hadoop.security.AccessControlException",
             Self::FileAlreadyExists => "org.apache.hadoop.fs.FileAlreadyExistsException",
             Self::FileNotFound => "java.io.FileNotFoundException",
+            Self::HadoopIllegalArgument => "org.apache.hadoop.HadoopIllegalArgumentException",
             Self::IllegalArgument => "java.lang.IllegalArgumentException",
             Self::InvalidPath => "org.apache.hadoop.fs.InvalidPathException",
             Self::Io | Self::UnknownOutcome => "java.io.IOException",
@@ -87,9 +91,10 @@ impl Exception {
     /// As in HDFS, 403 stands for most of `IOException`'s subclasses.
     pub(crate) fn status(self) -> StatusCode {
         match self {
-            Self::IllegalArgument | Self::InvalidPath | Self::UnsupportedOperation => {
-                StatusCode::BAD_REQUEST
-            }
+            Self::HadoopIllegalArgument
+            | Self::IllegalArgument
+            | Self::InvalidPath
+            | Self::UnsupportedOperation => StatusCode::BAD_REQUEST,
             Self::Security => StatusCode::UNAUTHORIZED,
             Self::FileNotFound => StatusCode::NOT_FOUND,
             Self::Runtime | Self::Unfinished | Self::UnknownOutcome => {
@@ -166,6 +171,9 @@ impl From<Refusal> for Error {
                 Exception::InvalidPath
             }
             Refusal::MetadataTooLarge => Exception::IllegalArgument,
+            Refusal::InvalidSources(_) | Refusal::TooManySources => {
+                Exception::HadoopIllegalArgument
+            }
             Refusal::AlreadyExists | Refusal::IsDirectory => Exception::FileAlreadyExists,
             Refusal::ParentIsFile => Exception::ParentNotDirectory,
             Refusal::DirectoryNotEmpty => Exception::PathIsNotEmptyDirectory,

@@ -6,6 +6,7 @@ use crate::operation::Operation;
 use http::request::Parts;
 use percent_encoding::percent_decode_str;
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use synod_files_server::{Path, Refusal};
 
 pub(crate) const PREFIX: &str = "/webhdfs/v1";
@@ -63,6 +64,19 @@ impl Head {
     pub(crate) fn destination(&self) -> Result<Option<Path>> {
         let text = self.text("destination").filter(|it| it.starts_with('/'));
         Ok(located(&normalized(text.ok_or_else(|| invalid("destination", "an absolute path"))?)?)?)
+    }
+
+    /// The files of a concatenation, at least one.
+    pub(crate) fn sources(&self) -> Result<Vec<Path>> {
+        let malformed = || invalid("sources", "a list of absolute paths, with commas between them");
+        let source = |text: &str| {
+            if !text.starts_with('/') {
+                return Err(malformed());
+            }
+            let path = located(&normalized(text)?).ok().flatten();
+            path.ok_or_else(|| absent_source(text))
+        };
+        self.text("sources").ok_or_else(malformed)?.split(',').map(source).collect()
     }
 
     pub(crate) fn text(&self, name: &str) -> Option<&str> {
@@ -123,6 +137,10 @@ impl Head {
 
 pub(crate) fn invalid(name: &str, expected: &str) -> Error {
     Exception::IllegalArgument.because(format!("the parameter {name} must be {expected}"))
+}
+
+pub(crate) fn absent_source(path: impl Display) -> Error {
+    Exception::FileNotFound.because(format!("the source {path} does not exist, or is not a file"))
 }
 
 fn decoded(text: &str) -> Result<String> {

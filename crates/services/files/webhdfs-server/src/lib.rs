@@ -71,6 +71,7 @@ pub fn parses(parts: &http::request::Parts) -> bool {
     let parse = || {
         let head = head::Head::parse(parts).ok()?;
         head.text("delegation").map_or(Some(()), |it| token::Token::parse(it).map(drop))?;
+        head.text("sources").map_or(Some(()), |_| head.sources().ok().map(drop))?;
         head.permission()
             .and(head.number("offset"))
             .and(head.flag("overwrite"))

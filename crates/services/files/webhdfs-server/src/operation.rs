@@ -9,6 +9,7 @@ pub(crate) enum Operation {
     Append,
     BlockLocations,
     CheckAccess,
+    Concat,
     ContentSummary,
     Create,
     DelegationToken,
@@ -32,9 +33,10 @@ pub(crate) enum Operation {
     TrashRoot,
 }
 
-const SUPPORTED: [(&str, Method, Operation); 25] = [
+const SUPPORTED: [(&str, Method, Operation); 26] = [
     ("APPEND", Method::POST, Operation::Append),
     ("CHECKACCESS", Method::GET, Operation::CheckAccess),
+    ("CONCAT", Method::POST, Operation::Concat),
     ("CREATE", Method::PUT, Operation::Create),
     ("DELETE", Method::DELETE, Operation::Delete),
     ("GETACLSTATUS", Method::GET, Operation::AclStatus),
@@ -63,7 +65,7 @@ const SUPPORTED: [(&str, Method, Operation); 25] = [
 /// Parts of the names of HDFS's other operations, and why they are refused.
 const UNSUPPORTED: [(&[&str], &str); 9] = [
     (
-        &["CONCAT", "TRUNCATE"],
+        &["TRUNCATE"],
         "the bytes of a file do not change once they are written: append to it, or replace it",
     ),
     (&["CHECKSUM"], "Synod verifies every block itself; run distcp with -skipcrccheck"),

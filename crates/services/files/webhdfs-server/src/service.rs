@@ -129,6 +129,7 @@ impl Call<'_> {
         let value = match self.head.operation {
             Operation::Create => return write::create(self, body).await,
             Operation::Append => return write::append(self, body).await,
+            Operation::Concat => return write::concat(self).await,
             Operation::Rename => return write::rename(self).await,
             Operation::SetOwner | Operation::SetPermission | Operation::SetTimes => {
                 return write::set_attributes(self).await;

@@ -1,7 +1,7 @@
 //! The operations that write.
 
 use crate::error::{Exception, Result};
-use crate::head::invalid;
+use crate::head::{absent_source, invalid};
 use crate::json::{DIRECTORY_PERMISSION, FILE_PERMISSION};
 use crate::limits::STREAM_IDLE_TIMEOUT;
 use crate::operation::Operation;
@@ -65,6 +65,26 @@ pub(crate) async fn append(call: &Call<'_>, body: &mut Body) -> Result<Content> 
         (_, Some(redirect)) => Ok(redirect),
         (stream, None) => receive(stream, body).await.map(|()| Content::Appended),
     }
+}
+
+/// Responds once the bytes of the sources are copied.
+pub(crate) async fn concat(call: &Call<'_>) -> Result<Content> {
+    let sources = call.head.sources()?;
+    let names = sources.iter().map(|path| path.name().map_err(|_| absent_source(path)));
+    let names = names.collect::<Result<_>>()?;
+    let concatenated = match call.head.existing()?.and_then(|path| path.name().ok()) {
+        Some(target) => call.files.concat(&call.access, target, names).await,
+        None => Err(Refusal::NoSuchKey.into()),
+    };
+    if let Err(FilesError::Refused(Refusal::NoSuchKey | Refusal::NoSuchBucket)) = concatenated {
+        read::file_size(call).await?;
+        for source in &sources {
+            if !matches!(call.files.item(&call.access, source).await?, Some(Item::File(_))) {
+                return Err(absent_source(source));
+            }
+        }
+    }
+    Ok(concatenated.map(|()| Content::Empty)?)
 }
 
 async fn receive(mut stream: FileStream, body: &mut Body) -> Result<()> {

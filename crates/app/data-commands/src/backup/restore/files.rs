@@ -4,10 +4,11 @@ use crate::backup::file_name;
 use bytes::Bytes;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use synod_backup::{Backup, BackupError, FileRecord, FilesDamage, Record, Verifier};
+use synod_backup::{Backup, BackupError, FileRecord, FilesDamage, Record, RepeatedBlobs, Verifier};
 use synod_cli::problem::Problem;
 use synod_files_server::{Document, Name, RestoreItem, Saved, Settings, Versioning};
 use tokio::sync::mpsc::{self, Receiver, Sender};
+use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
 /// The bytes of one item: less than any member accepts in a request.
@@ -219,19 +220,34 @@ impl Verified {
         (lacks_lost || self.skips_encrypted || !self.damage.errors.is_empty()).then_some(4)
     }
 
-    /// Reads the records behind a key, with their bytes.
-    pub(super) fn read_after(self, position: Bytes) -> (Receiver<RestoreItem>, Reading) {
+    /// Reads the records behind a key, with their bytes. If the restore `takes_offers`, it reads repeated bytes only on request.
+    pub(super) fn read_after(
+        self,
+        position: Bytes,
+        takes_offers: bool,
+    ) -> (Receiver<RestoreItem>, Reading) {
         let (items, received) = mpsc::channel(QUEUED_ITEMS_MAX);
-        (received, Reading(tokio::task::spawn_blocking(move || self.send(&position, &items))))
+        (
+            received,
+            Reading(tokio::task::spawn_blocking(move || {
+                self.send(&position, takes_offers, &items)
+            })),
+        )
     }
 
     /// Stops early if the restore takes no more, which then says why.
-    fn send(self, position: &Bytes, items: &Sender<RestoreItem>) -> Result<(), BackupError> {
+    fn send(
+        self,
+        position: &Bytes,
+        takes_offers: bool,
+        items: &Sender<RestoreItem>,
+    ) -> Result<(), BackupError> {
         let known: Vec<String> = self.damage.errors.iter().map(ToString::to_string).collect();
         let mut bytes = self.backup.bytes_of_files(|record| {
             let is_due = record.key > *position && is_selected(self.only.as_ref(), &record.key);
             is_due && self.why_left_out(record).is_none()
         });
+        let mut blobs = RepeatedBlobs::default();
         for record in self.backup.file_records() {
             let record = match record {
                 Err(error) if known.contains(&error.to_string()) => continue,
@@ -241,7 +257,17 @@ impl Verified {
                 continue;
             }
             let (key, value) = self.at_target(&record)?;
-            let _ = items.blocking_send(RestoreItem::Record(key, value));
+            if takes_offers && blobs.is_repeated(&record) {
+                let (answer, needs_bytes) = oneshot::channel();
+                let _ = items.blocking_send(RestoreItem::Offer(key, value, answer));
+                match needs_bytes.blocking_recv() {
+                    Ok(true) => {}
+                    Ok(false) => continue,
+                    Err(_) => break,
+                }
+            } else {
+                let _ = items.blocking_send(RestoreItem::Record(key, value));
+            }
             for data in bytes.of(&record).take_while(|_| !items.is_closed()) {
                 let data = data?;
                 for piece in data.chunks(DATA_BYTES_MAX) {

@@ -90,7 +90,7 @@ async fn write(
             begun => break begun.map_err(failed)?,
         }
     };
-    let (items, reading) = verified.read_after(restore.position());
+    let (items, reading) = verified.read_after(restore.position(), true);
     let restored = restore.run(items).await;
     let restored = match (reading.error().await, restored) {
         // A rehearsal is neither continued nor repeated with other flags.

@@ -24,6 +24,7 @@ use synod_files_server::RestoreItem;
 use synod_files_server::limits::REPORTED_NAMES_MAX;
 use synod_transfer_commands::files::{end_restore, lost_objects};
 use tokio::sync::mpsc::{self, Receiver, Sender};
+use tokio::sync::oneshot;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
 
@@ -161,18 +162,19 @@ async fn send(
     };
     // The first request can be repeated like a read.
     let (channel, requests, mut responses) = cluster.call(Kind::Read, call).await?;
-    let position =
-        next(&mut responses).await.map_err(|status| incomplete(status.message()))?.position;
+    let RestoreFilesResponse { position, takes_offers, .. } =
+        next(&mut responses).await.map_err(|status| incomplete(status.message()))?;
     if !position.is_empty() {
         eprintln!(
             "continuing an earlier restore of this backup. What clients have deleted since stays deleted; \
              --only BUCKET[/PREFIX] brings it back"
         );
     }
-    let (items, reading) = verified.read_after(position);
-    let passing = tokio::spawn(pass_on(items, requests));
+    let (items, reading) = verified.read_after(position, takes_offers);
+    let (offers, open_offers) = mpsc::channel(1);
+    let passing = tokio::spawn(pass_on(items, requests, offers));
     let restored = tokio::select! {
-        restored = next(&mut responses) => restored,
+        restored = last(responses, open_offers) => restored,
         () = until_silent(channel) => Err(Status::deadline_exceeded("the member no longer answers")),
     };
     passing.abort();
@@ -192,10 +194,30 @@ async fn next(
     responses.message().await?.ok_or_else(|| Status::aborted("the member ended the call early"))
 }
 
-async fn pass_on(mut items: Receiver<RestoreItem>, requests: Sender<RestoreFilesRequest>) {
+/// Answers the offers, and returns the response that follows them.
+async fn last(
+    mut responses: Streaming<RestoreFilesResponse>,
+    mut open_offers: Receiver<oneshot::Sender<bool>>,
+) -> Result<RestoreFilesResponse, Status> {
+    loop {
+        let response = next(&mut responses).await?;
+        let Ok(answer) = open_offers.try_recv() else { return Ok(response) };
+        let _ = answer.send(response.needs_bytes);
+    }
+}
+
+async fn pass_on(
+    mut items: Receiver<RestoreItem>,
+    requests: Sender<RestoreFilesRequest>,
+    offers: Sender<oneshot::Sender<bool>>,
+) {
     while let Some(item) = items.recv().await {
         let kind = match item {
             RestoreItem::Record(key, value) => Sent::Record(FileRecord { key, value }),
+            RestoreItem::Offer(key, value, answer) => {
+                let _ = offers.send(answer).await;
+                Sent::Offer(FileRecord { key, value })
+            }
             RestoreItem::Data(data) => Sent::Data(data),
         };
         if requests.send(request(kind)).await.is_err() {

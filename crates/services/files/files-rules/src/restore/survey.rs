@@ -1,6 +1,7 @@
 //! Says what a restore needs, and what it cannot bring back. A part is surveyed before its restore, and a whole backup afterwards.
 
-use crate::{Error, Name, Now, Object, RestoreScope, Right, Saved, State, keys};
+use crate::{Blob, Error, Name, Now, Object, RestoreScope, Right, Saved, State, keys};
+use std::collections::BTreeMap;
 use synod_mvcc::Revision;
 
 /// How records of a backup relate to a state.
@@ -10,7 +11,7 @@ pub struct Survey {
     pub differences: Vec<String>,
     /// The names and ids of the versions that stay absent.
     pub left_out: Vec<String>,
-    /// The size of the versions that a restore would add to buckets that exist, in bytes.
+    /// The size of the versions that a restore would add to buckets that exist, in bytes. What they share counts once.
     pub added_bytes: u64,
     /// What the caller of that restore needs.
     pub rights: Vec<Right>,
@@ -26,6 +27,7 @@ impl State {
         now: Now,
     ) -> Result<Survey, Error> {
         let mut survey = Survey::default();
+        let mut longest = BTreeMap::new();
         for record in records {
             match record {
                 Saved::Bucket(bucket, documents) => {
@@ -36,7 +38,7 @@ impl State {
                     }
                 }
                 Saved::Object(name, object) => {
-                    self.survey_version(&mut survey, (name, object), scope, now)?
+                    self.survey_version((&mut survey, &mut longest), (name, object), scope, now)?
                 }
                 Saved::Definition(_) => {}
             }
@@ -44,9 +46,10 @@ impl State {
         Ok(survey)
     }
 
+    /// `longest` has the most bytes that the bucket has of each saved blob, after the records before this one.
     fn survey_version(
         &self,
-        survey: &mut Survey,
+        (survey, longest): (&mut Survey, &mut BTreeMap<Blob, u64>),
         (name, saved): (&Name, &Object),
         scope: RestoreScope,
         now: Now,
@@ -56,7 +59,12 @@ impl State {
         }
         let has_place = self.place_of(name, saved.version, scope, now)?.is_some();
         if has_place {
-            survey.added_bytes = survey.added_bytes.saturating_add(saved.size);
+            let head = self.object(name)?.filter(|head| head.blob == saved.blob);
+            let known_bytes = longest.entry(saved.blob).or_insert(head.map_or(0, |head| head.size));
+            if !now.indexes_sharing || saved.size > *known_bytes {
+                survey.added_bytes = survey.added_bytes.saturating_add(saved.size);
+                *known_bytes = saved.size;
+            }
             if scope == RestoreScope::Copies {
                 survey.rights.extend(saved.properties.clone().of_copy().rights(name));
             }

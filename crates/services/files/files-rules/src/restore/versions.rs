@@ -4,8 +4,29 @@ use crate::multipart::{joined_crc64, stored_crc64};
 use crate::versions::Size;
 use crate::{
     Blob, Content, Decision, Entry, Envelope, Error, History, Name, Now, Object, PieceId, Refusal,
-    RestoreScope, State, Version, keys,
+    RestoreScope, State, Version, VersionId, keys,
 };
+
+/// A version in the cluster that has the first bytes of a saved blob.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct BlobOwner {
+    /// Its name.
+    pub name: Name,
+    /// Its id.
+    pub id: VersionId,
+    /// The blob that the cluster has those bytes in.
+    pub blob: Blob,
+    /// Their number.
+    pub size: u64,
+}
+
+impl BlobOwner {
+    /// That of a version.
+    #[must_use]
+    pub fn of(name: &Name, object: &Object) -> Self {
+        Self { name: name.clone(), id: object.version.id(), blob: object.blob, size: object.size }
+    }
+}
 
 impl Version {
     /// Whether its name shows it without an id.
@@ -90,7 +111,7 @@ impl State {
         Ok(is_older.then_some(Version { replaced_ms, ..saved }))
     }
 
-    /// Creates a version from its stored bytes in a new blob. The result says whether it did.
+    /// Creates a version from its stored bytes in a new blob, and returns it unless it has no place.
     ///
     /// # Errors
     /// [`Refusal::NoSuchBucket`], [`Refusal::ChecksumMismatch`], [`Refusal::EncryptionBegan`] or [`Refusal::WriterEnded`].
@@ -100,37 +121,126 @@ impl State {
         (blob, contents, new_envelope): (Blob, &[Content], Option<Envelope>),
         scope: RestoreScope,
         now: Now,
-    ) -> Result<Decision<bool>, Error> {
+    ) -> Result<Decision<Option<Object>>, Error> {
         let saved = saved.clone().with_contents(blob, contents, new_envelope)?;
         let Some(version) = self.place_of(name, saved.version, scope, now)? else {
-            return Ok(Decision::Done(false));
+            return Ok(Decision::Done(None));
+        };
+        let ids = saved.pieces().map(|(id, _)| id).chain([PieceId { blob, part: 1 }]);
+        let entry = self.storing(Entry::blank(self), ids.zip(contents))?;
+        let placed = Object { version, ..saved };
+        let (entry, object) =
+            self.history(name)?.restoring(entry, placed, Size::Added, scope, now)?;
+        Ok(Decision::Propose(entry, Some(object)))
+    }
+
+    /// Creates a version that shares the bytes of `owner`, as it did in the backup, and returns it unless it has no place.
+    ///
+    /// # Errors
+    /// [`Refusal::NoSuchBucket`]. [`Refusal::NoSuchVersion`] if the version needs its own bytes, as when the owner is gone.
+    pub fn restore_shared_version(
+        &self,
+        (name, saved): (&Name, &Object),
+        owner: &BlobOwner,
+        scope: RestoreScope,
+        now: Now,
+    ) -> Result<Decision<Option<Object>>, Error> {
+        let Some(version) = self.place_of(name, saved.version, scope, now)? else {
+            return Ok(Decision::Done(None));
         };
         let history = self.history(name)?;
-        let mut object =
-            Object { write_id: now.write_id, version, ..history.adapted(saved, scope, now) };
+        let owners_history = self.history_in_any_bucket(&owner.name)?;
+        let found = owners_history.find(Some(owner.id))?.filter(|found| found.blob == owner.blob);
+        let mut found = found.ok_or(Refusal::NoSuchVersion)?;
+        let shared = self.with_bytes_of(saved, &found)?.ok_or(Refusal::NoSuchVersion)?;
         if scope != RestoreScope::Whole {
-            history.settings().check_encrypted(&object).map_err(|_| Refusal::EncryptionBegan)?;
+            history.settings().check_encrypted(&shared).map_err(|_| Refusal::NoSuchVersion)?;
         }
-        let ids = object.pieces().map(|(id, _)| id).chain([PieceId { blob, part: 1 }]);
-        let mut entry = self.storing(Entry::blank(self), ids.zip(contents))?;
+        let is_in_same_bucket = owner.name.bucket() == name.bucket();
+        let counted_bytes =
+            if is_in_same_bucket { found.size } else { history.counted_bytes(found.blob)? };
+        let size = Size::beside(counted_bytes, now);
+        let placed = Object { version, ..shared };
+        let (mut entry, object) =
+            history.restoring(Entry::blank(self), placed, size, scope, now)?;
+        let is_own_head = owner.name == *name && found.version.replaced_ms.is_none();
+        match head_above(&history, version, now).filter(|_| is_own_head) {
+            // The entry writes that record already.
+            Some(head) => found = head,
+            None => {
+                let key = keys::version(&owner.name, found.version);
+                entry = entry.if_unchanged(key.clone()).put(key, found.encode());
+            }
+        }
+        Ok(Decision::Propose(owners_history.sharing(entry, &found, now), Some(object)))
+    }
+
+    /// A saved version with the first bytes of another one; `None` if those are not its bytes.
+    fn with_bytes_of(&self, saved: &Object, owner: &Object) -> Result<Option<Object>, Error> {
+        let new_envelope = match saved.properties.envelope {
+            None => owner.properties.envelope,
+            same if same == owner.properties.envelope => None,
+            Some(_) => return Ok(None),
+        };
+        if saved.runs.is_empty() {
+            let is_same =
+                owner.runs.is_empty() && (owner.size, owner.crc64) == (saved.size, saved.crc64);
+            let mut object =
+                Object { blob: owner.blob, stored_crc64: owner.stored_crc64, ..saved.clone() };
+            object.properties.envelope = owner.properties.envelope;
+            return Ok(is_same.then_some(object));
+        }
+        let mut owners_pieces = owner.pieces();
+        let mut contents = Vec::new();
+        for (saved_id, bytes) in saved.pieces() {
+            let id = PieceId { blob: owner.blob, part: saved_id.part };
+            if owners_pieces.next() != Some((id, bytes)) {
+                return Ok(None);
+            }
+            let Some(piece) = self.piece(id)? else { return Ok(None) };
+            contents.push(Content::Piece(piece));
+        }
+        Ok(saved.clone().with_contents(owner.blob, &contents, new_envelope).ok())
+    }
+}
+
+impl History<'_> {
+    /// Writes the record of a saved version in the place that it has got, and returns it as it is stored.
+    fn restoring(
+        &self,
+        mut entry: Entry,
+        placed: Object,
+        size: Size,
+        scope: RestoreScope,
+        now: Now,
+    ) -> Result<(Entry, Object), Error> {
+        let version = placed.version;
+        let mut object = Object { write_id: now.write_id, ..self.adapted(placed, scope, now) };
+        if scope != RestoreScope::Whole {
+            self.settings().check_encrypted(&object).map_err(|_| Refusal::EncryptionBegan)?;
+        }
         if scope == RestoreScope::Copies && version.is_current() {
-            return Ok(Decision::Propose(
-                history.writing(entry, object, Size::Added, now)?.0,
-                true,
-            ));
+            return self.writing(entry, object, size, now);
         }
         if scope == RestoreScope::Copies && !version.is_marker {
-            entry = history.guarding(entry, &mut object, now)?.growing(name.bucket(), object.size);
+            entry = self.guarding(entry, &mut object, now)?;
+            entry = entry.growing(self.name.bucket(), size.added_bytes(&object));
         }
-        let key = keys::version(name, version);
-        entry = history
+        let key = keys::version(&self.name, version);
+        entry = self
             .if_head_unchanged(entry)
             .if_unchanged(key.clone())
             .put_unique(key, object.encode());
-        if let Some(head) = head_above(&history, version, now) {
-            entry = entry.put(keys::version(name, head.version), head.encode());
+        if let Size::Shared(_) = size {
+            entry = self.indexing(entry, &object, now);
         }
-        Ok(Decision::Propose(entry, true))
+        if let Some(head) = head_above(self, version, now) {
+            entry = entry.put(keys::version(&self.name, head.version), head.encode());
+            if let Some(unordered) = &self.head {
+                entry = self.unindexing(entry, unordered);
+            }
+        }
+        Ok((entry, object))
     }
 }
 

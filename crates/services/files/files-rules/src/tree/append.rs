@@ -3,7 +3,7 @@
 //! # Invariants
 //! The bytes that a blob has never change. An append adds pieces to it, or gives the file another blob.
 
-use crate::limits::{APPEND_COPY_BYTES_MAX, APPEND_RUNS_MAX, APPEND_TIDY_BYTES_MAX};
+use crate::limits::{APPEND_COPY_BYTES_MAX, APPEND_PIECES_MAX, APPEND_TIDY_BYTES_MAX};
 use crate::multipart::{extend_runs, joined_crc64};
 use crate::versions::Size;
 use crate::{
@@ -12,13 +12,6 @@ use crate::{
 };
 
 impl Object {
-    /// Whether an append should copy the file to a new blob: a small one always, and one of many pieces unless that takes long.
-    #[must_use]
-    pub fn is_copied_by_append(&self) -> bool {
-        self.size <= APPEND_COPY_BYTES_MAX
-            || (self.runs.len() >= APPEND_RUNS_MAX && self.size <= APPEND_TIDY_BYTES_MAX)
-    }
-
     /// The number of its last piece.
     #[must_use]
     pub fn last_part(&self) -> u16 {
@@ -41,11 +34,21 @@ impl State {
         Ok(object)
     }
 
-    /// Whether an object's blob has pieces behind its own, such as those of another version. An append must then copy it.
+    /// Whether an append should copy the file to a new blob: a small one unless its old version would keep the bytes too, and one
+    /// of many pieces unless that takes long.
     ///
     /// # Errors
-    /// The state cannot be read.
-    pub fn has_further_pieces(&self, object: &Object) -> Result<bool, Error> {
+    /// [`Refusal::NoSuchBucket`].
+    pub fn is_copied_by_append(&self, name: &Name, object: &Object) -> Result<bool, Error> {
+        let is_inline = object.runs.is_empty();
+        let is_small = object.size <= APPEND_COPY_BYTES_MAX && !self.history(name)?.keeps_head();
+        let is_untidy =
+            object.last_part() >= APPEND_PIECES_MAX && object.size <= APPEND_TIDY_BYTES_MAX;
+        Ok(is_inline || is_small || is_untidy || self.has_further_pieces(object)?)
+    }
+
+    /// Whether an object's blob has pieces behind its own, such as those of another version. An append must then copy it.
+    fn has_further_pieces(&self, object: &Object) -> Result<bool, Error> {
         let mut further = self.parts(object.blob, object.last_part().saturating_add(1));
         Ok(further.next().transpose()?.is_some())
     }
@@ -62,6 +65,17 @@ impl State {
         (blob, contents): (Blob, &[Content]),
         now: Now,
     ) -> Result<Decision<Object>, Error> {
+        let (entry, object) = self.appending(name, begun, (blob, contents), now)?;
+        Ok(Decision::Propose(entry, object))
+    }
+
+    pub(super) fn appending(
+        &self,
+        name: &Name,
+        begun: &Object,
+        (blob, contents): (Blob, &[Content]),
+        now: Now,
+    ) -> Result<(Entry, Object), Error> {
         let (history, old) = (self.history(name)?, self.appendable(name, now)?);
         if (old.blob, old.size) != (begun.blob, begun.size) {
             return Err(Refusal::ChangedDuringAppend.into());
@@ -87,25 +101,31 @@ impl State {
         if history.keeps_head() {
             let is_public = new.properties.is_public && !history.settings().blocked().refuses_acls;
             new.properties = Properties { is_public, ..new.properties.of_copy() };
-            (entry, new) = history.writing(Entry::blank(self), new, Size::Added, now)?;
+            let size = if is_same_blob { Size::beside(old.size, now) } else { Size::Added };
+            (entry, new) = history.writing(Entry::blank(self), new, size, now)?;
             // The name has had these tags and this ACL before.
             entry.rights.retain(|right| right.action == Action::PUT_OBJECT);
             if is_same_blob {
-                entry = entry.sharing(name, &old, now);
+                entry = history.sharing(entry, &old, now);
             }
         } else {
             (entry, new) = history.updating(new, [Action::PUT_OBJECT.on(name)], now);
-            entry = entry.growing(name.bucket(), new.size.saturating_sub(old.size));
-            if !is_same_blob {
+            if is_same_blob {
+                entry = entry.growing(name.bucket(), new.size - old.size);
+                if self.find(keys::sharer(name, &old))?.is_some() {
+                    entry = history.indexing(entry, &new, now);
+                }
+                entry = history.unindexing(entry, &old);
+            } else {
+                entry =
+                    entry.growing(name.bucket(), new.size.saturating_sub(history.freed_bytes()?));
                 entry = history.releasing(entry, &old, false, now)?;
             }
         }
         // Another owner of the blob may be extending it too.
         let entry = entry.if_unchanged(keys::piece(PieceId { blob, part: first }));
-        Ok(Decision::Propose(
-            self.storing(entry, (first..).map(|part| PieceId { blob, part }).zip(contents))?,
-            new,
-        ))
+        let ids = (first..).map(|part| PieceId { blob, part });
+        Ok((self.storing(entry, ids.zip(contents))?, new))
     }
 }
 
