@@ -9,14 +9,15 @@ from typing import Any
 import pytest
 
 from tests.checkers.history import NotDone
-from tests.cluster.floods import CLIENTS, NODE, PORTS, TOPIC, App, application, flooding, kafka_client, prepare
+from tests.cluster.floods import CLIENTS, NODE, PORTS, TABLE, TOPIC, App, application, flooding, kafka_client, prepare
 from tests.harness.checks import TIMEOUT_SECONDS, eventually, wait_for
 from tests.harness.cluster import BUCKET, Cluster
 from tests.harness.run import Run
 from tests.harness.s3 import KIB, Content
 from tests.streams.test_rights import expect_audited
-from tests.swarming.etcd import encoded
+from tests.swarming.etcd import below, encoded
 from tests.swarming.libraries import aws, kafka
+from tests.tables.client import dynamo, item
 
 REQUESTS_PER_SECOND = 4
 # More than may wait for their turns.
@@ -142,6 +143,46 @@ def test_leases_are_renewed_without_a_turn(shop: App) -> None:
         status, _, body = client.connection.exchange("POST", "/v3/lease/keepalive", json.dumps({"ID": lease}).encode())
         assert (status, json.loads(body)["result"]["ID"]) == (200, lease)
     assert (throttled(shop.cluster, "delayed"), throttled(shop.cluster, "refused")) == (0, 0)
+
+
+def test_releases_are_never_refused(shop: App) -> None:
+    """A flood exceeds the limits of requests and of connections. Each way to give up a lock works meanwhile."""
+    client, gateway = shop.etcd(), shop.cluster.gateway(NODE, shop.key)
+    tables = dynamo(shop.cluster, NODE, shop.key)
+    lease, other_lease = (client.call("lease/grant", TTL=600)["ID"] for _ in range(2))
+    lock = client.call("lock/lock", name=encoded("held/lock"), lease=lease)["key"]
+    leader = client.call("election/campaign", name=encoded("held/leader"), lease=lease)["leader"]
+    client.call("kv/put", key=encoded("held/leased"), lease=other_lease)
+    for key in ("held/deleted", "held/compared"):
+        client.put(key, b"owner")
+    floods = [CLIENTS["grpc"](shop) for _ in range(FLOODING_CLIENTS)]
+    shop.limit("--requests=1", f"--connections={FLOODING_CLIENTS // 2}")
+    with flooding(floods) as flood:
+        wait_for("refusals", lambda: len(flood.errors) > FLOODING_CLIENTS)
+        client.call("lock/unlock", key=lock)
+        client.call("election/resign", leader=leader)
+        client.call("lease/revoke", ID=other_lease)
+        client.call("kv/deleterange", key=encoded("held/deleted"))
+        client.call("kv/txn", compare=[{"key": encoded("held/compared"), "target": "VALUE", "value": encoded("owner")}],
+                    success=[{"request_delete_range": {"key": encoded("held/compared")}}])
+        gateway.request("DELETE", f"{BUCKET}/state.lock").expect(204, "a deletion")
+        tables.call("DeleteItem", TableName=TABLE, Key=item(id="lock"))
+    shop.limit("--remove")
+    assert client.call("kv/range", **below("held/")).get("kvs", []) == []
+
+
+def test_a_small_request_is_not_refused_for_a_large_one(shop: App) -> None:
+    """It waits until the large response is paid for."""
+    client = shop.etcd()
+    client.put("large", bytes(400 * KIB))
+    requests = [CLIENTS[protocol](shop) for protocol in REFUSALS]
+    shop.limit("--bytes=100KiB")
+    for request in requests:
+        delayed = throttled(shop.cluster, "delayed")
+        client.call("kv/range", key=encoded("large"))
+        request()
+        assert throttled(shop.cluster, "delayed") > delayed
+    assert throttled(shop.cluster, "refused") == 0
 
 
 def test_a_zookeeper_session_outlasts_its_backlog(shop: App) -> None:

@@ -18,6 +18,7 @@ mod fast_path;
 mod health;
 mod message;
 mod oversize;
+mod releases;
 mod throttling;
 
 pub use audit::{CallMessage, GrpcCall, address_of};

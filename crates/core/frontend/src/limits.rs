@@ -95,6 +95,9 @@ pub const ANSWERS_BATCH_MAX: usize = 128;
 /// nothing. The largest body needs less time on any link over which a quorum could work.
 pub const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// The body of an unsupported request that is read to keep its connection: more than the largest request of etcd or dtm.
+pub(crate) const UNUSED_BODY_BYTES_MAX: usize = 4 << 20;
+
 /// The size of the write buffer of a connection, in bytes. A full buffer is sent even if other
 /// tasks could add to it. A client that does not read costs this much memory beside what HTTP/2
 /// holds for it.

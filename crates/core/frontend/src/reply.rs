@@ -1,7 +1,9 @@
 //! HTTP responses in the forms that etcd uses.
 
+use crate::limits::{LINGER_TIMEOUT, UNUSED_BODY_BYTES_MAX};
 use bytes::Bytes;
-use http_body_util::Full;
+use http_body_util::{BodyExt, Full, Limited};
+use tokio::time::timeout;
 use tonic::body::Body;
 use tonic::codegen::http::header::{ALLOW, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
 use tonic::codegen::http::{HeaderValue, Response, StatusCode};
@@ -36,6 +38,15 @@ pub(crate) fn text(status: StatusCode, body: impl Into<Bytes>) -> Response<Body>
 #[must_use]
 pub fn error(status: StatusCode, line: &str) -> Response<Body> {
     text(status, format!("{line}\n"))
+}
+
+/// Reads and drops the body of a request that is not supported. Otherwise HTTP/1.1 closes the connection, and a client that
+/// still sends sees a broken pipe instead of the response.
+pub async fn skip(body: Body) {
+    let mut body = Limited::new(body, UNUSED_BODY_BYTES_MAX);
+    let read = async { while let Some(Ok(_)) = body.frame().await {} };
+    // Beyond the limits, the connection ends.
+    let _ = timeout(LINGER_TIMEOUT, read).await;
 }
 
 /// Nothing is at the path.

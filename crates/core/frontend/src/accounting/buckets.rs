@@ -12,6 +12,9 @@ const BURST: Duration = Duration::from_secs(1);
 /// More debt is forgiven, so no request waits longer. Kafka's clients give up after 30 seconds.
 const DEBT_MAX: Duration = Duration::from_secs(20);
 
+/// A request up to this size is never refused for the bytes of other requests. A larger one would hold its memory while it waits.
+const SMALL_REQUEST_BYTES_MAX: u64 = 16 << 10;
+
 /// One rate.
 #[derive(Clone, Copy, Debug, Default)]
 struct Bucket {
@@ -58,7 +61,7 @@ impl Buckets {
     }
 
     /// Charges a request, and returns how long it must wait. If that would be longer than `wait_max`, it charges nothing and returns
-    /// `None`.
+    /// `None`. But a small request waits for the bytes of earlier ones however long that takes.
     pub(super) fn reserve(
         &mut self,
         now: Duration,
@@ -66,7 +69,9 @@ impl Buckets {
         wait_max: Duration,
     ) -> Option<Duration> {
         let wait = self.wait(now);
-        if wait > wait_max {
+        let is_small = bytes <= SMALL_REQUEST_BYTES_MAX;
+        let refusable_wait = if is_small { self.requests.debt(now) } else { wait };
+        if refusable_wait > wait_max {
             return None;
         }
         self.requests.charge(now, 1, self.limits.requests_per_second);
@@ -118,9 +123,11 @@ mod tests {
     #[test]
     fn any_number_of_clients_gets_the_lower_limit_and_one_burst() {
         for clients in [1, 10, 300] {
-            for (requests, bytes) in [(50, 0), (0, 50_000), (50, 500_000), (500, 50_000)] {
-                let begun = flood(buckets(requests, bytes), clients, 1000);
-                assert!((4950..=5051).contains(&begun), "{begun} of {clients} clients");
+            for (requests, sizes) in [(50, 0), (0, 50), (50, 500), (500, 50)] {
+                for bytes in [1000, 100_000] {
+                    let begun = flood(buckets(requests, sizes * bytes), clients, bytes);
+                    assert!((4950..=5051).contains(&begun), "{begun} of {clients} clients");
+                }
             }
         }
     }
@@ -144,9 +151,16 @@ mod tests {
     fn a_refusal_costs_nothing() {
         let mut buckets = buckets(0, 1000);
         assert_eq!(buckets.charge_bytes(Duration::ZERO, 4000), 3 * SECOND);
-        assert_eq!(buckets.reserve(Duration::ZERO, 1000, SECOND), None);
+        assert_eq!(buckets.reserve(Duration::ZERO, SMALL_REQUEST_BYTES_MAX + 1, SECOND), None);
         assert_eq!(buckets.wait(SECOND), 2 * SECOND);
         assert!(buckets.are_full(4 * SECOND));
+    }
+
+    #[test]
+    fn a_small_request_waits_for_the_bytes_of_others_and_is_not_refused() {
+        let mut buckets = buckets(500, 1000);
+        assert_eq!(buckets.charge_bytes(Duration::ZERO, 16_000), 15 * SECOND);
+        assert_eq!(buckets.reserve(Duration::ZERO, 100, SECOND), Some(15 * SECOND));
     }
 
     #[test]

@@ -54,6 +54,19 @@ impl<'a> HttpThrottle<'a> {
         admitted
     }
 
+    /// Delays a request that releases something, and refuses none: see [`Throttle::admit_release`].
+    pub async fn admit_release(&self, access: &Access) {
+        let Some(throttle) = self.accounting.throttle(self.protocol, access) else { return };
+        let since = Instant::now();
+        throttle.admit_release().await;
+        stages::restart();
+        self.admission.get_or_init(|| Admission {
+            throttle,
+            waited: since.elapsed(),
+            is_refused: false,
+        });
+    }
+
     /// Slows the body of an admitted request or of its response down to the limit of bytes.
     pub fn pace(&self, body: &mut Body) {
         if let Some(admission) = self.admission.get().filter(|admission| !admission.is_refused) {

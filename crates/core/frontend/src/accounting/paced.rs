@@ -5,6 +5,7 @@
 use super::Throttle;
 use bytes::Bytes;
 use http_body::{Body as HttpBody, Frame, SizeHint};
+use http_body_util::BodyExt;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use tokio::time::{Sleep, sleep};
@@ -33,9 +34,19 @@ impl Throttle {
         self.paced(body, true)
     }
 
-    /// Paces a body whose frames must stay whole, because they are messages.
-    pub(crate) fn pace_frames(&self, body: Body) -> Body {
-        self.paced(body, false)
+    /// Charges the messages of one direction of a gRPC call. Only a stream is paced: a single message passes at once, and its bytes
+    /// delay the user's next requests.
+    pub(crate) fn pace_messages(&self, body: Body, is_stream: bool) -> Body {
+        if is_stream {
+            return self.paced(body, false);
+        }
+        let throttle = self.clone();
+        Body::new(body.map_frame(move |frame| {
+            if let Some(data) = frame.data_ref() {
+                throttle.charge_bytes(data.len() as u64);
+            }
+            frame
+        }))
     }
 
     fn paced(&self, body: Body, splits_frames: bool) -> Body {

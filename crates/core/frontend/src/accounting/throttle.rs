@@ -6,6 +6,7 @@
 //! - While no user has limits, a request costs one atomic load.
 //! - Every refusal comes after [`REFUSAL_DELAY`], so a client that retries at once cannot keep the node busy.
 //! - A refused request had no effect, and is not charged.
+//! - A release is never refused, and waits for at most [`WAIT_MAX`].
 
 use super::buckets::Buckets;
 use super::{Accounting, NodeAccounts};
@@ -129,7 +130,7 @@ impl Throttle {
     /// Waits for the turn of a request, of which `bytes` are known so far.
     ///
     /// # Errors
-    /// That would take longer than `wait_max`.
+    /// That would take longer than `wait_max`, because of the number of earlier requests or, for a large request, their bytes.
     pub async fn admit_request(&self, bytes: u64, wait_max: Duration) -> Result<(), Throttled> {
         let Some(wait) = self.reserve_within(bytes, wait_max) else {
             return Err(self.refuse(Throttled::Rate).await);
@@ -138,6 +139,15 @@ impl Throttle {
             sleep(wait).await;
         }
         Ok(())
+    }
+
+    /// Delays a request that gives up something that others may wait for, such as a lock. Clients do not retry one that fails or
+    /// times out. Where another request would be refused, it passes after as long, and is not charged either.
+    pub async fn admit_release(&self) {
+        let wait = self.reserve_within(0, WAIT_MAX).unwrap_or(REFUSAL_DELAY);
+        if !wait.is_zero() {
+            sleep(wait.min(WAIT_MAX)).await;
+        }
     }
 
     /// Charges a request of a protocol that refuses none, and returns how long the caller must hold it back.

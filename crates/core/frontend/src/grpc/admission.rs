@@ -17,6 +17,7 @@ use crate::dialect::Dialect;
 use crate::frontend::Frontend;
 use crate::peer::channel_of;
 use body::{requests_until, responses_until};
+use prost_reflect::MethodDescriptor;
 use std::convert::Infallible;
 use std::future::Future;
 use std::pin::Pin;
@@ -82,9 +83,9 @@ where
         let method = method_at(head.uri.path());
         let throttle = throttle_of(&self.frontend, &access, head.uri.path());
         let mut body = message.observe(body);
-        if let Some(throttle) = &throttle {
-            body = throttle.pace_frames(body);
-        }
+        // A service outside of the API may stream in both directions.
+        let streams_requests = method.as_ref().is_none_or(MethodDescriptor::is_client_streaming);
+        let streams_responses = method.as_ref().is_none_or(MethodDescriptor::is_server_streaming);
         if method.as_ref().is_some_and(|it| it.is_client_streaming() && !it.is_server_streaming()) {
             let access = access.clone();
             body =
@@ -92,11 +93,13 @@ where
         }
         let (mut inner, frontend) = (self.inner.clone(), Arc::clone(&self.frontend));
         Box::pin(async move {
-            if let Some(throttle) = &throttle
-                && let Err(refusal) =
-                    await_turn(throttle, &frontend, &access, &head, status_of).await
-            {
-                return Ok(refusal.into_http());
+            if let Some(throttle) = &throttle {
+                let request = (&head, &mut body);
+                let turn = await_turn(throttle, &frontend, &access, request, status_of).await;
+                if let Err(refusal) = turn {
+                    return Ok(refusal.into_http());
+                }
+                body = throttle.pace_messages(body, streams_requests);
             }
             let request = Request::from_parts(head, body);
             let mut response = match method {
@@ -104,7 +107,7 @@ where
                 None => call_foreign(&access, status_of, inner, request).await,
             };
             if let Some(throttle) = &throttle {
-                response = response.map(|body| throttle.pace_frames(body));
+                response = response.map(|body| throttle.pace_messages(body, streams_responses));
             }
             let error = Status::from_header_map(response.headers());
             let error = error.filter(|status| status.code() != Code::Ok);
@@ -112,8 +115,7 @@ where
                 administration.answered(error.as_ref().map(Status::message)).await;
             }
             // The only response of a call stands, even if the call has ended its own user's login.
-            let streams = method.as_ref().is_none_or(|method| method.is_server_streaming());
-            if error.is_some() || !streams || !access.depends_on_rights() {
+            if error.is_some() || !streams_responses || !access.depends_on_rights() {
                 return Ok(response);
             }
             let withdrawn = async move {

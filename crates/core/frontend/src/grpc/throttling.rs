@@ -1,11 +1,13 @@
 //! Holds the gRPC calls of a user to the user's limits. The wait for a turn comes before the counters of calls, so it is no latency.
 
 use super::audit::address_of;
+use super::releases::is_release;
 use crate::accounting::{Throttle, Throttled, WAIT_MAX};
 use crate::frontend::Frontend;
 use crate::metrics::{AccountedCall, GRPC_PROTOCOL};
 use synod_access::{Access, Failure, Refused};
 use synod_auth::Need;
+use tonic::body::Body;
 use tonic::codegen::http::request::Parts;
 use tonic::{Code, Status};
 
@@ -29,9 +31,13 @@ pub(super) async fn await_turn(
     throttle: &Throttle,
     frontend: &Frontend,
     access: &Access,
-    head: &Parts,
+    (head, body): (&Parts, &mut Body),
     status_of: fn(Failure) -> Status,
 ) -> Result<(), Status> {
+    if is_release(head.uri.path(), body).await {
+        throttle.admit_release().await;
+        return Ok(());
+    }
     let status = match throttle.admit_over_http(head.extensions.get(), 0, WAIT_MAX).await {
         Ok(()) => return Ok(()),
         // Clients recognize etcd's text.
