@@ -56,18 +56,21 @@ spec:
               valueFrom: {secretKeyRef: {name: synod-backup, key: AWS_SECRET_ACCESS_KEY}}
             - name: AWS_REGION
               valueFrom: {secretKeyRef: {name: synod-backup, key: AWS_REGION, optional: true}}
-            - {name: AWS_CA_BUNDLE, value: /etc/backup/ca.pem}
           resources:
             requests: {cpu: "1", memory: 3Gi}
             limits: {memory: 3Gi}
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: backup, mountPath: /etc/backup, readOnly: true}
+            - {name: store-ca, mountPath: /etc/ssl, readOnly: true}
             - {name: secrets, mountPath: /etc/synod, readOnly: true}
       volumes:
         - name: data
           persistentVolumeClaim: {claimName: data-synod-0}
         - name: backup
           secret: {secretName: synod-backup, defaultMode: 0440}
+        # If the Secret has ca.pem, that replaces the built-in CAs.
+        - name: store-ca
+          secret: {secretName: synod-backup, defaultMode: 0440, optional: true, items: [{key: ca.pem, path: cert.pem}]}
         - name: secrets
           secret: {secretName: synod, defaultMode: 0440, optional: true}

@@ -136,6 +136,7 @@ def namespace(synod: str, directory: pathlib.Path) -> Iterator[Release]:
 
 @pytest.mark.parametrize("values", [
     "members=3",
+    "extraEnv[0].name=SSL_CERT_FILE,extraEnv[0].value=/etc/synod/outside.pem",
     "members=5,copies=5,ports.postgres=5432,backup.url=s3://b/p,backup.secret=b,backup.caKey=ca.pem",
     "members=1,existingSecret=own,ports.kafka=0,onePerMachine=false,storage.className=fast,priorityClassName=high",
 ])

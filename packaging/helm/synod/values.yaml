@@ -55,7 +55,7 @@ backup:
   url: ""
   # A Secret with recovery-key, AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and optionally AWS_REGION.
   secret: ""
-  # The key in that Secret with the CA certificates of an https:// store.
+  # The key in that Secret with the CA certificates of an https:// store, unless a public CA has signed its certificate.
   caKey: ""
   # If empty, they stay as the cluster has them: at first, 30s and 30d.
   every: ""
@@ -83,3 +83,7 @@ history: 1h
 
 # More flags of `synod start`. Other files of the cluster's Secret are in /etc/synod.
 extraArgs: []
+
+# More variables of the members. [{name: SSL_CERT_FILE, value: /etc/synod/outside.pem}] replaces the built-in CAs for alerts,
+# sagas and backups.
+extraEnv: []

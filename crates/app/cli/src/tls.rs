@@ -1,8 +1,8 @@
 //! TLS connections of the client commands, with etcdctl's flags.
 //!
 //! # Invariants
-//! An address without a scheme uses TLS if and only if one of the flags is set. Certificates of
-//! members are always checked against `--cacert`, unless `--insecure-skip-tls-verify` is set.
+//! An address without a scheme uses TLS if and only if one of the flags is set. Certificates of members are always
+//! checked, against `--cacert` or else the machine's CAs, unless `--insecure-skip-tls-verify` is set.
 
 use crate::problem::Problem;
 use clap::Args;
@@ -10,7 +10,7 @@ use hyper_util::rt::TokioIo;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use synod_tls::{ClientFiles, ClientTls, Identity, Stream, Trust};
+use synod_tls::{ClientFiles, ClientTls, HandshakeError, Identity, Stream, Trust};
 use tokio::time::timeout;
 use tonic::transport::{Channel, Endpoint, Error, Uri};
 
@@ -77,6 +77,10 @@ impl TlsFlags {
         if !self.is_given() {
             return Ok(None);
         }
+        self.configuration().map(Some)
+    }
+
+    fn configuration(&self) -> Result<ClientTls, Problem> {
         let identity = match (self.cert.clone(), self.key.clone()) {
             (Some(certificate), Some(key)) => Some(Identity { certificate, key }),
             (None, None) => None,
@@ -85,18 +89,11 @@ impl TlsFlags {
         let trust = match &self.cacert {
             Some(file) => Trust::Authorities(file.clone()),
             None if self.insecure_skip_tls_verify => Trust::AnyCertificate,
-            None => return Err(Problem::Usage(missing_authority("--cert"))),
+            None => Trust::System,
         };
         let files = ClientFiles { trust, identity, self_signed: None };
-        ClientTls::for_clients(files).map(Some).map_err(|error| Problem::Usage(error.to_string()))
+        ClientTls::for_clients(files).map_err(|error| Problem::Usage(error.to_string()))
     }
-}
-
-fn missing_authority(what: &str) -> String {
-    format!(
-        "{what} needs the authority of the members' certificates: set --cacert, or skip the check \
-         with --insecure-skip-tls-verify"
-    )
 }
 
 /// Returns `host:port` and the connection settings of an address. Like etcd's tools, it accepts
@@ -115,7 +112,7 @@ pub fn connection_settings(
     let secured = match (scheme, tls) {
         (None | Some("https"), Some(tls)) => Some((bare.to_owned(), tls.clone())),
         (None | Some("http"), None) => None,
-        (Some("https"), None) => return Err(Problem::Usage(missing_authority(address))),
+        (Some("https"), None) => Some((bare.to_owned(), TlsFlags::default().configuration()?)),
         (Some("http"), Some(_)) => {
             let text = format!(
                 "{address} is not encrypted, but --cacert, --cert or --insecure-skip-tls-verify is \
@@ -158,6 +155,10 @@ async fn connect_tls(address: &str, tls: &ClientTls) -> io::Result<Stream> {
     socket.set_nodelay(true)?;
     let handshake = tls.connect(address, socket);
     match timeout(synod_tls::limits::HANDSHAKE_TIMEOUT, handshake).await {
+        Ok(Err(error @ HandshakeError::Refused(_))) => {
+            let text = format!("{error}; --cacert names the CA of the members' certificates");
+            Err(io::Error::new(io::ErrorKind::InvalidData, text))
+        }
         Ok(stream) => Ok(stream?),
         Err(_) => Err(io::Error::new(io::ErrorKind::TimedOut, "the TLS handshake timed out")),
     }
@@ -182,17 +183,15 @@ mod tests {
         assert_eq!(is_encrypted("http://a:1/", None).ok(), Some(false));
         assert_eq!(is_encrypted("a:1", tls()).ok(), Some(true));
         assert_eq!(is_encrypted("https://a:1", tls()).ok(), Some(true));
-        assert!(is_encrypted("https://a:1", None).is_err(), "whom to believe?");
+        assert_eq!(is_encrypted("https://a:1", None).ok(), Some(true));
         assert!(is_encrypted("http://a:1", tls()).is_err(), "which of both is meant?");
         assert!(is_encrypted("unix://a", None).is_err());
     }
 
     #[test]
-    fn a_certificate_without_its_key_or_without_an_authority_is_refused() {
+    fn a_certificate_without_its_key_is_refused() {
         let some = || Some(PathBuf::from("file"));
         let no_key = TlsFlags { cert: some(), ..TlsFlags::default() };
         assert!(no_key.load().is_err());
-        let nobody = TlsFlags { cert: some(), key: some(), ..TlsFlags::default() };
-        assert!(matches!(nobody.load(), Err(Problem::Usage(text)) if text.contains("--cacert")));
     }
 }

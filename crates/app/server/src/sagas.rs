@@ -7,7 +7,7 @@ use std::time::Duration;
 use synod_cli::duration::parse_duration;
 use synod_frontend::DescriptorLimit;
 use synod_saga_server::{AllowList, AllowedUrl, SagasOptions};
-use synod_tls::{ClientFiles, ClientTls, Identity, Trust, system_authorities};
+use synod_tls::{ClientFiles, ClientTls, Identity, Trust};
 
 /// See the module's documentation.
 #[derive(Args, Clone, Debug)]
@@ -55,13 +55,10 @@ impl SagaFlags {
     }
 
     fn tls(&self) -> Result<ClientTls, String> {
-        let authorities = self.saga_ca_file.clone().or_else(system_authorities);
-        let authorities = authorities
-            .ok_or("--saga-urls has https, but the system has no CAs: set --saga-ca-file")?;
+        let trust = self.saga_ca_file.clone().map_or(Trust::System, Trust::Authorities);
         let identity = self.saga_cert_file.clone().zip(self.saga_key_file.clone());
         let identity = identity.map(|(certificate, key)| Identity { certificate, key });
-        let files =
-            ClientFiles { trust: Trust::Authorities(authorities), identity, self_signed: None };
+        let files = ClientFiles { trust, identity, self_signed: None };
         let tls = ClientTls::for_clients(files)
             .map_err(|error| format!("TLS for --saga-urls: {error}"))?;
         Ok(tls.without_http2())

@@ -8,6 +8,7 @@ use crate::reload::{ConfigFiles, FileCheck, WatchedConfig};
 use crate::self_signed::SelfSigned;
 use crate::server::{PEER_VERSIONS, Port};
 use crate::stream::Stream;
+use crate::system;
 use crate::verify::Authorities;
 use rustls::client::Resumption;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
@@ -25,6 +26,9 @@ use tokio_rustls::TlsConnector;
 pub enum Trust {
     /// A certificate must be signed by an authority of this PEM file, for the dialled host.
     Authorities(PathBuf),
+    /// Likewise by a CA that this machine trusts: those of `SSL_CERT_FILE` and `SSL_CERT_DIR`, or else the system's, or else
+    /// the built-in ones.
+    System,
     /// Any certificate is accepted: the traffic is encrypted, but the server is not authenticated.
     AnyCertificate,
 }
@@ -76,6 +80,11 @@ impl ConfigFiles for ClientSide {
                 let content = contents.last().expect("ConfigFiles::list puts this file last");
                 builder.with_custom_certificate_verifier(Authorities::parse(file, content)?)
             }
+            Trust::System => {
+                let authorities = Authorities::usable_among(system::authorities());
+                builder
+                    .with_custom_certificate_verifier(authorities.ok_or_else(system::empty_store)?)
+            }
             Trust::AnyCertificate => {
                 builder.with_custom_certificate_verifier(Arc::new(AcceptAnyCertificate(provider)))
             }
@@ -111,7 +120,11 @@ impl ClientTls {
         Self::load(files, Port::Client)
     }
 
-    pub(crate) fn load(files: ClientFiles, port: Port) -> Result<Self, TlsError> {
+    pub(crate) fn load(mut files: ClientFiles, port: Port) -> Result<Self, TlsError> {
+        if files.trust == Trust::System {
+            // A file is reloaded when it changes.
+            files.trust = system::bundle().map_or(Trust::System, Trust::Authorities);
+        }
         let watched = Arc::new(WatchedConfig::load(ClientSide { files, port })?);
         Ok(Self { watched, lacks_http2: false })
     }
@@ -167,20 +180,6 @@ impl fmt::Debug for ClientTls {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("ClientTls").finish_non_exhaustive()
     }
-}
-
-/// Returns the file with the CAs that this machine trusts: that of `SSL_CERT_FILE`, or else the system's.
-#[must_use]
-pub fn system_authorities() -> Option<PathBuf> {
-    /// Where Debian and Alpine, Fedora, SUSE and macOS keep them.
-    const FILES: [&str; 4] = [
-        "/etc/ssl/certs/ca-certificates.crt",
-        "/etc/pki/tls/certs/ca-bundle.crt",
-        "/etc/ssl/ca-bundle.pem",
-        "/etc/ssl/cert.pem",
-    ];
-    let named = std::env::var_os("SSL_CERT_FILE").map(PathBuf::from);
-    named.into_iter().chain(FILES.map(PathBuf::from)).find(|file| file.is_file())
 }
 
 /// Returns the host of `host:port` or of a URL, without the brackets of an IPv6 address.

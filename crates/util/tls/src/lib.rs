@@ -14,6 +14,7 @@
 //! # Invariants
 //! - A handshake checks the other side's certificate against the newest valid files. Sessions are
 //!   never resumed.
+//! - The built-in CAs count only on a machine that has no store of CAs.
 //! - Invalid new files never replace a working configuration.
 //! - Files that load are consistent: the key matches the certificate, which is valid today.
 //! - The number of concurrent handshakes is bounded, and [`limits`] has the timeout for callers.
@@ -40,12 +41,13 @@ mod self_signed;
 mod server;
 mod stream;
 mod subject;
+mod system;
 mod verify;
 
 pub use accept_all::accept_all;
 pub use by_name::HostSigner;
 pub use certificate::Certificate;
-pub use client::{ClientFiles, ClientTls, Trust, host_of, system_authorities};
+pub use client::{ClientFiles, ClientTls, Trust, host_of};
 pub use dial::{dial, dial_any};
 pub use error::{FileRole, Problem, TlsError};
 pub use files::Identity;
@@ -55,6 +57,7 @@ pub use reload::FileCheck;
 pub use self_signed::SelfSigned;
 pub use server::{ServerFiles, ServerTls};
 pub use stream::{Layer, ReadHalf, Stream, WriteHalf};
+pub use system::fallback_authorities;
 
 use rustls::crypto::CryptoProvider;
 use std::sync::Arc;

@@ -24,7 +24,7 @@ use std::path::Path;
 use std::sync::Arc;
 use x509_parser::prelude::{ParsedExtension, X509Certificate};
 
-/// The authorities of one file. Verifies servers and clients.
+/// The authorities of one file or store. Verifies servers and clients.
 #[derive(Debug)]
 pub(crate) struct Authorities {
     trusted: Vec<CertificateDer<'static>>,
@@ -51,16 +51,27 @@ impl Authorities {
                 wrong(Problem::Unusable(format!("its certificate number {number}: {error}")))
             })?;
         }
+        Ok(Self::new(trusted, roots))
+    }
+
+    /// Skips what is no usable CA, as directories of CAs may have it. Returns `None` if none is left.
+    pub(crate) fn usable_among(mut trusted: Vec<CertificateDer<'static>>) -> Option<Arc<Self>> {
+        let mut roots = RootCertStore::empty();
+        trusted.retain(|certificate| roots.add(certificate.clone()).is_ok());
+        (!trusted.is_empty()).then(|| Self::new(trusted, roots))
+    }
+
+    fn new(trusted: Vec<CertificateDer<'static>>, roots: RootCertStore) -> Arc<Self> {
         let (roots, provider) = (Arc::new(roots), crate::provider());
         let algorithms = provider.signature_verification_algorithms;
         let servers = WebPkiServerVerifier::builder_with_provider(roots.clone(), provider.clone());
         let clients = WebPkiClientVerifier::builder_with_provider(roots, provider);
-        Ok(Arc::new(Self {
+        Arc::new(Self {
             trusted,
             servers: servers.build().expect("there is one authority at least"),
             clients: clients.build().expect("there is one authority at least"),
             algorithms,
-        }))
+        })
     }
 
     /// Decides on a certificate that rustls has refused with `refusal`.

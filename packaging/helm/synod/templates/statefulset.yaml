@@ -51,6 +51,9 @@ spec:
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
             # For `kubectl exec`.
             {{- include "synod.login" . | nindent 12 }}
+            {{- range .Values.extraEnv }}
+            - {{ toJson . }}
+            {{- end }}
           args:
             - start
             - --name=$(POD)

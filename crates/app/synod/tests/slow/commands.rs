@@ -325,7 +325,7 @@ async fn wrong_arguments_are_found_before_anything_is_connected() {
     let global = |endpoints: &str| {
         CommandLine::try_parse_from(["synod", "--endpoints", endpoints, "status"]).unwrap().global
     };
-    assert!(Cluster::new(&global("https://a:1")).is_err());
+    assert!(Cluster::new(&global("https://a:1")).is_ok());
     assert!(Cluster::new(&global("http://a:1,b:2")).is_ok());
     assert_eq!(global("a:1").timeout, Duration::from_secs(5));
 }

@@ -13,6 +13,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::time::{Duration, Instant};
+use synod_tls::fallback_authorities;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::time::error::Elapsed;
 use tokio::time::timeout;
@@ -61,7 +62,7 @@ pub struct StoreAddress<'a> {
     pub secret_access_key: &'a str,
     /// Empty unless the key is temporary.
     pub session_token: &'a str,
-    /// CAs in PEM, which are trusted besides those of the machine.
+    /// CAs in PEM, which are trusted besides those of the machine. With none of either, the built-in ones are.
     pub ca_certificates: &'a str,
 }
 
@@ -102,9 +103,13 @@ impl StoreAddress<'_> {
         let allows_http = self.endpoint.starts_with("http://");
         let options =
             ClientOptions::new().with_allow_http(allows_http).with_timeout(REQUEST_TIMEOUT);
-        let authorities = Certificate::from_pem_bundle(self.ca_certificates.as_bytes())?;
+        let mut authorities = Certificate::from_pem_bundle(self.ca_certificates.as_bytes())?;
+        let built_in = if authorities.is_empty() { fallback_authorities() } else { &[] };
+        for authority in built_in {
+            authorities.push(Certificate::from_der(authority)?);
+        }
         let options = authorities.into_iter().fold(options, ClientOptions::with_root_certificate);
-        let connector = UploadConnector::new(self.ca_certificates, allows_http)
+        let connector = UploadConnector::new(self.ca_certificates, built_in, allows_http)
             .map_err(|error| object_store::Error::Generic { store: "S3", source: error.into() })?;
         let mut builder = AmazonS3Builder::new()
             .with_http_connector(connector)

@@ -52,9 +52,16 @@ pub(super) async fn write(
 pub(super) struct UploadConnector(reqwest::Client);
 
 impl UploadConnector {
-    /// The client trusts the CAs in this PEM text besides those of the machine.
-    pub(super) fn new(ca_certificates: &str, allows_http: bool) -> reqwest::Result<Self> {
-        let authorities = reqwest::Certificate::from_pem_bundle(ca_certificates.as_bytes())?;
+    /// The client trusts the CAs in this PEM text, and the `built_in` ones in DER, besides those of the machine.
+    pub(super) fn new(
+        ca_certificates: &str,
+        built_in: &[impl AsRef<[u8]>],
+        allows_http: bool,
+    ) -> reqwest::Result<Self> {
+        let mut authorities = reqwest::Certificate::from_pem_bundle(ca_certificates.as_bytes())?;
+        for authority in built_in {
+            authorities.push(reqwest::Certificate::from_der(authority.as_ref())?);
+        }
         let builder = reqwest::Client::builder().http1_only().https_only(!allows_http);
         let builder =
             authorities.into_iter().fold(builder, reqwest::ClientBuilder::add_root_certificate);

@@ -9,7 +9,7 @@ use http::header::{CONTENT_TYPE, HOST, USER_AGENT};
 use http::{Method, Request, StatusCode, Uri};
 use http_body_util::Full;
 use hyper_util::rt::TokioIo;
-use synod_tls::{ClientFiles, ClientTls, HandshakeError, Stream, Trust, dial, system_authorities};
+use synod_tls::{ClientFiles, ClientTls, HandshakeError, Stream, Trust, dial};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
@@ -95,10 +95,7 @@ async fn connect(url: &Uri) -> Result<Stream, String> {
 }
 
 fn system_tls() -> Result<ClientTls, String> {
-    let authorities =
-        system_authorities().ok_or("the member's system has no CAs: install ca-certificates")?;
-    let files =
-        ClientFiles { trust: Trust::Authorities(authorities), identity: None, self_signed: None };
+    let files = ClientFiles { trust: Trust::System, identity: None, self_signed: None };
     Ok(ClientTls::for_clients(files).map_err(|error| error.to_string())?.without_http2())
 }
 
