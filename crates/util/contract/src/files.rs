@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-/// The region that clients should use. Any other works too, but boto3 signs presigned URLs with version 2 for old AWS regions.
-pub const REGION: &str = "synod";
+/// The region that clients should use. Any other works too, but some of Amazon's libraries accept only regions that AWS has.
+pub const REGION: &str = "us-east-1";
 
 /// The longest key of an object, in bytes, as in S3.
 pub const KEY_BYTES_MAX: usize = 1024;

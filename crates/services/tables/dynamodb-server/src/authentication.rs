@@ -9,6 +9,7 @@ use ring::hmac;
 use std::time::Duration;
 use synod_access::{Access, AuditedRequest, Credentials, Failure, Refused};
 use synod_auth::Denied;
+use synod_contract::files::REGION;
 use synod_frontend::{Frontend, Peer};
 use synod_sigv4::{
     CLOCK_SKEW_SECONDS_MAX, Claim, HeaderFault, hex, parse_time, signing_key, string_to_sign,
@@ -16,7 +17,7 @@ use synod_sigv4::{
 
 const INVALID: &str = "InvalidSignatureException";
 
-/// Returns the region of the signature, too.
+/// Returns the region for ARNs, too.
 pub(crate) async fn authenticate(
     frontend: &Frontend,
     parts: &Parts,
@@ -38,11 +39,7 @@ pub(crate) async fn authenticate(
                 .admit(frontend.context.clone(), Credentials { token: None, certificate })
                 .for_request(audited);
             unsigned.inspect_err(|error| access.log_refusal(&error.message))?;
-            return access
-                .require_login()
-                .await
-                .map(|()| (access, "us-east-1".into()))
-                .map_err(refusal);
+            return access.require_login().await.map(|()| (access, REGION.into())).map_err(refusal);
         }
     };
     // Only a known key makes the node hash the body.
@@ -63,13 +60,23 @@ pub(crate) async fn authenticate(
         .is_ok()
     };
     match control.admit_key(frontend.context.clone(), &claim.key_id, verify, audited).await {
-        Ok(access) => Ok((access, claim.scope.split('/').nth(1).unwrap_or_default().into())),
+        Ok(access) => Ok((access, region_in(&claim.scope).into())),
         Err(failure) => Err(match claim.canonical_headers(&parts.headers) {
             Err(HeaderFault::Unsigned(text) | HeaderFault::Missing(text)) => {
                 Error::new(INVALID, text)
             }
             Ok(_) => refusal(failure),
         }),
+    }
+}
+
+/// The region of a signature, if it has the form of those of AWS. Amazon's libraries refuse an ARN with any other.
+fn region_in(scope: &str) -> &str {
+    let region = scope.split('/').nth(1).unwrap_or_default();
+    let words: Vec<&str> = region.split('-').collect();
+    match words[..] {
+        [_, _, .., number] if number.parse::<u8>().is_ok() => region,
+        _ => REGION,
     }
 }
 

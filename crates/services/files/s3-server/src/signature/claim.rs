@@ -1,7 +1,6 @@
 //! Parses what a request says of its signature.
 
 use super::ALGORITHM;
-use crate::REGION;
 use crate::encoding::decimal;
 use crate::error::{Code, Error, Result};
 use crate::head::Head;
@@ -59,8 +58,7 @@ fn of_query(head: &Head) -> Result<Claim> {
 
 fn version_2() -> Error {
     Code::InvalidRequest.because(format!(
-        "Signature version 2 is supported only in presigned URLs and forms. Please use {ALGORITHM}: set the region to \"{REGION}\", or the signature \
-         version to s3v4."
+        "Signature version 2 is supported only in presigned URLs and forms. Please use {ALGORITHM}: set the signature version to s3v4."
     ))
 }
 
