@@ -2,6 +2,8 @@
 
 mod feed;
 
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use clap::Subcommand;
 use serde_json::{Map, Value, json};
 use synod_api::synod::streams::v1 as pb;
@@ -303,7 +305,10 @@ fn described(topic: &pb::Topic) -> Report {
             "bytes": it.extent.map(|it| it.bytes),
         })
     };
+    // As Kafka's tools print it. A member of release 0.5 sends none.
+    let id = Some(URL_SAFE_NO_PAD.encode(&topic.id)).filter(|id| !id.is_empty());
     let mut json = summary(topic);
+    json["id"] = json!(id);
     json["partitions"] = topic.partitions.iter().map(partition).collect();
     let settings = topic.settings.iter().map(|it| (it.name.clone(), it.value.clone().into()));
     json["settings"] = settings.collect::<Map<_, _>>().into();
@@ -314,6 +319,7 @@ fn described(topic: &pb::Topic) -> Report {
     let rows: Vec<_> = topic.partitions.iter().map(row).collect();
     let feed = topic.feed.as_ref().map(feed::lines).unwrap_or_default();
     let quota = quota_line(topic.bytes, topic.quota_bytes);
-    let plain = format!("{feed}{quota}{settings}\n{}", table(&columns, &rows)).into_bytes();
+    let id = id.map(|id| format!("id: {id}\n")).unwrap_or_default();
+    let plain = format!("{id}{feed}{quota}{settings}\n{}", table(&columns, &rows)).into_bytes();
     Report { plain, columns, rows, json, ..Report::default() }
 }

@@ -35,7 +35,7 @@ Operations:
   put zk:/PATH VALUE    del zk:/PATH                  on znodes
   mv s3://BUCKET/KEY s3://BUCKET/KEY                  del s3://BUCKET/KEY
   produce TOPIC [--key KEY] [--partition N] [--header NAME=VALUE]... VALUE|--tombstone
-  advance GROUP TOPIC PARTITION FROM TO               a consumer group's offset, if it is FROM
+  advance GROUP TOPIC PARTITION FROM TO [--topic-id ID]    a consumer group's offset, if it is FROM
   put-item TABLE ITEM   delete-item TABLE KEY         update-item TABLE KEY UPDATE [PLACEHOLDERS]
 A condition on an item is `item TABLE KEY CONDITION [PLACEHOLDERS]`. Items, keys and expressions are
 written as in DynamoDB's API, and PLACEHOLDERS is one object with all #names and :values.

@@ -109,7 +109,7 @@ impl Consume {
         while printer.left > 0 && !consumer.positions().is_empty() {
             let fetched = consumer.next().await;
             if !matches!(fetched, Err(Error::Unavailable(_))) {
-                self.confirm_topic(&client, id).await?;
+                client.confirm_topic(&self.topic, id).await?;
             }
             let printed = match printer.print_all(&fetched?) {
                 Ok(printed) => printed,
@@ -184,17 +184,6 @@ impl Consume {
         }
     }
 
-    /// Fetches and commits name the topic, and its offsets mean nothing in a new one with that name.
-    async fn confirm_topic(&self, client: &Client, id: [u8; 16]) -> Result<(), Problem> {
-        if client.topic_id(&self.topic).await? == id {
-            return Ok(());
-        }
-        Err(Problem::Absent(format!(
-            "the topic `{}` was deleted and created again: run the command again to read the new one",
-            self.topic
-        )))
-    }
-
     async fn commit(
         &self,
         client: &Client,
@@ -202,8 +191,7 @@ impl Consume {
         offsets: &Offsets,
     ) -> Result<(), Problem> {
         let Some(group) = &self.group else { return Ok(()) };
-        self.confirm_topic(client, id).await?;
-        Ok(client.commit(group, &self.topic, offsets).await?)
+        Ok(client.commit(group, &self.topic, id, offsets).await?)
     }
 }
 

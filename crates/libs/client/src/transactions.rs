@@ -45,11 +45,13 @@ pub use message::{Advance, Message};
 pub use pb::Protocol;
 
 use crate::{Call, Client, Error, Fate, KeyValue, Kind};
+use bytes::Bytes;
 use credentials::Credentials;
 use pb::transactions_client::TransactionsClient;
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
+use synod_api::synod::streams::v1::{GetTopicIdRequest, streams_client::StreamsClient};
 use synod_api::synod::transactions::v1 as pb;
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
@@ -226,6 +228,29 @@ impl Transactions {
             version: it.item_version,
         });
         Ok((results.into_iter().map(|result| result.kv).collect(), found.collect()))
+    }
+
+    /// Returns the id that tells a topic from earlier and later ones of its name, for [`Advance::topic_id`]. Ask before the
+    /// consumer starts. It is empty, and requires nothing, below cluster version 6.
+    ///
+    /// # Errors
+    /// [`Error::Refused`] with the code `NotFound` if there is no such topic.
+    pub async fn topic_id(&self, topic: &str) -> Result<Bytes, Error> {
+        let send = |call: Call| async move {
+            let request = GetTopicIdRequest { topic: topic.to_owned() };
+            StreamsClient::new(call.channel()).get_topic_id(call.request(request)).await
+        };
+        match self.client.call(Kind::Read, send).await {
+            Ok(response) => Ok(response.id),
+            // A member of release 0.5.
+            Err(Error::Refused(refusal))
+                if refusal.code == Code::Unimplemented
+                    && !refusal.message.starts_with("synod: ") =>
+            {
+                Ok(Bytes::new())
+            }
+            Err(error) => Err(error),
+        }
     }
 
     /// Like [`Client::call`], with the credentials for these key spaces.

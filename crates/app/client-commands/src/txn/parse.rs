@@ -3,6 +3,8 @@
 use super::items::ItemClause;
 use super::token::{Token, syntax_error, tokens};
 use crate::range::after_prefix;
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use std::ops::Bound;
 use std::str::FromStr;
 use synod_api::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
@@ -227,11 +229,17 @@ fn message(words: &mut Words<'_>) -> Result<Message, Problem> {
     ))
 }
 
-/// Parses the rest of `advance GROUP TOPIC PARTITION FROM TO`.
+/// Parses the rest of `advance GROUP TOPIC PARTITION FROM TO [--topic-id ID]`.
 fn advance(words: &mut Words<'_>) -> Result<Advance, Problem> {
-    const FORM: &str = "write `advance GROUP TOPIC PARTITION FROM TO`, with three numbers";
+    const FORM: &str =
+        "write `advance GROUP TOPIC PARTITION FROM TO [--topic-id ID]`, with three numbers";
+    let topic_id = words.option("--topic-id")?.map(|id| URL_SAFE_NO_PAD.decode(id)).transpose();
+    let topic_id = topic_id
+        .map_err(|_| syntax_error(words.text, "give the id that `synod topic describe` prints"))?;
     let (group, topic): (String, String) = (words.parsed(FORM)?, words.parsed(FORM)?);
-    Ok(Advance::new(group, topic, words.parsed(FORM)?, words.parsed(FORM)?..words.parsed(FORM)?))
+    let advance =
+        Advance::new(group, topic, words.parsed(FORM)?, words.parsed(FORM)?..words.parsed(FORM)?);
+    Ok(advance.topic_id(topic_id.unwrap_or_default()))
 }
 
 /// Parses the rest of `increment KEY BY [--min N] [--max N]`.

@@ -38,6 +38,9 @@ pub struct Topic {
     /// The limit for `bytes`; absent if there is none.
     #[prost(uint64, optional, tag = "9")]
     pub quota_bytes: ::core::option::Option<u64>,
+    /// The 16 bytes of Kafka's topic id.
+    #[prost(bytes = "bytes", tag = "10")]
+    pub id: ::prost::bytes::Bytes,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Feed {
@@ -267,6 +270,21 @@ pub struct DescribeTopicResponse {
     /// Absent if there is none.
     #[prost(message, optional, tag = "2")]
     pub topic: ::core::option::Option<Topic>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetTopicIdRequest {
+    #[prost(string, tag = "1")]
+    pub topic: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetTopicIdResponse {
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<
+        super::super::super::etcdserverpb::ResponseHeader,
+    >,
+    /// The 16 bytes of Kafka's topic id. Empty below cluster version 6, whose commits take none.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub id: ::prost::bytes::Bytes,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct CreateTopicRequest {
@@ -735,6 +753,31 @@ pub mod streams_client {
                 .insert(GrpcMethod::new("synod.streams.v1.Streams", "DescribeTopic"));
             self.inner.unary(req, path, codec).await
         }
+        /// The id that tells a topic from earlier and later ones of its name. Fails with NOT_FOUND if there is no such topic.
+        pub async fn get_topic_id(
+            &mut self,
+            request: impl tonic::IntoRequest<super::GetTopicIdRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetTopicIdResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/synod.streams.v1.Streams/GetTopicId",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("synod.streams.v1.Streams", "GetTopicId"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Needs the right to manage the topic.
         pub async fn create_topic(
             &mut self,
@@ -1128,6 +1171,14 @@ pub mod streams_server {
             tonic::Response<super::DescribeTopicResponse>,
             tonic::Status,
         >;
+        /// The id that tells a topic from earlier and later ones of its name. Fails with NOT_FOUND if there is no such topic.
+        async fn get_topic_id(
+            &self,
+            request: tonic::Request<super::GetTopicIdRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetTopicIdResponse>,
+            tonic::Status,
+        >;
         /// Needs the right to manage the topic.
         async fn create_topic(
             &self,
@@ -1434,6 +1485,51 @@ pub mod streams_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = DescribeTopicSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/synod.streams.v1.Streams/GetTopicId" => {
+                    #[allow(non_camel_case_types)]
+                    struct GetTopicIdSvc<T: Streams>(pub Arc<T>);
+                    impl<
+                        T: Streams,
+                    > tonic::server::UnaryService<super::GetTopicIdRequest>
+                    for GetTopicIdSvc<T> {
+                        type Response = super::GetTopicIdResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::GetTopicIdRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Streams>::get_topic_id(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetTopicIdSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -187,6 +187,10 @@ pub struct Advance {
     /// The offset of the next message to read; above `from_offset`.
     #[prost(int64, tag = "5")]
     pub to_offset: i64,
+    /// From `Streams.GetTopicId`, asked before the messages were read. If the name belongs to another topic by now, the commit fails
+    /// with NOT_FOUND. Empty for whichever topic has the name.
+    #[prost(bytes = "bytes", tag = "6")]
+    pub topic_id: ::prost::bytes::Bytes,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct CommitRequest {

@@ -66,6 +66,15 @@ impl Advance {
             partition,
             from_offset: offsets.start,
             to_offset: offsets.end,
+            topic_id: Bytes::new(),
         })
+    }
+
+    /// Requires that the topic still has this id, which [`Transactions::topic_id`](super::Transactions::topic_id) has
+    /// returned before the messages were read. Without it, the offset applies to whichever topic has the name.
+    #[must_use]
+    pub fn topic_id(mut self, id: impl Into<Bytes>) -> Self {
+        self.0.topic_id = id.into();
+        self
     }
 }

@@ -123,16 +123,42 @@ impl Client {
         Ok(offsets)
     }
 
-    /// Stores the offsets of a consumer group that has no members.
+    /// Stores the offsets of a consumer group that has no members. They belong to the topic with this [id](Client::topic_id).
     ///
     /// # Errors
-    /// If the group has members, the user lacks a right, or the coordinator does not respond. Some
+    /// If the topic is gone, the group has members, the user lacks a right, or the coordinator does not respond. Some
     /// of the offsets may have been stored.
-    pub async fn commit(&self, group: &str, topic: &str, offsets: &Offsets) -> Result<(), Error> {
-        retrying!(self, self.try_commit(group, topic, offsets).await)
+    pub async fn commit(
+        &self,
+        group: &str,
+        topic: &str,
+        id: [u8; 16],
+        offsets: &Offsets,
+    ) -> Result<(), Error> {
+        retrying!(self, self.try_commit(group, topic, id, offsets).await)
     }
 
-    async fn try_commit(&self, group: &str, topic: &str, offsets: &Offsets) -> Result<(), Error> {
+    /// Confirms that a topic still has this [id](Client::topic_id). Fetches and commits name the topic, and its offsets mean
+    /// nothing in a new one with that name.
+    ///
+    /// # Errors
+    /// [`Error::Absent`] if it has been deleted.
+    pub async fn confirm_topic(&self, topic: &str, id: [u8; 16]) -> Result<(), Error> {
+        if self.topic_id(topic).await? == id {
+            return Ok(());
+        }
+        Err(Error::Absent(format!(
+            "the topic `{topic}` was deleted and created again: run the command again to read the new one"
+        )))
+    }
+
+    async fn try_commit(
+        &self,
+        group: &str,
+        topic: &str,
+        id: [u8; 16],
+        offsets: &Offsets,
+    ) -> Result<(), Error> {
         let partition = |(&partition_index, &committed_offset)| OffsetCommitRequestPartition {
             partition_index,
             committed_offset,
@@ -141,7 +167,10 @@ impl Client {
         let partitions = offsets.iter().map(partition).collect();
         let topics = vec![OffsetCommitRequestTopic { name: topic.into(), partitions }];
         let request = OffsetCommitRequest { group_id: group.into(), topics, ..Default::default() };
-        let response: OffsetCommitResponse = self.coordinator(group).await?.call(request).await?;
+        let coordinator = self.coordinator(group).await?;
+        // Before each attempt: the retries may outlast the topic.
+        self.confirm_topic(topic, id).await?;
+        let response: OffsetCommitResponse = coordinator.call(request).await?;
         let mut results = response.topics.iter().flat_map(|topic| &topic.partitions);
         results.try_for_each(|partition| Error::check(partition.error_code, None))
     }

@@ -10,6 +10,7 @@ use synod_consensus::GroupId;
 use synod_kafka_wire::ErrorCode;
 use synod_kafka_wire::records::{BatchBuilder, Codec, Record, Sequence};
 use synod_mvcc::{Messages, Part, Reader};
+use synod_partitions::TopicId;
 
 /// A message of a commit.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -29,6 +30,8 @@ pub struct Advance {
     pub group: String,
     /// The topic.
     pub topic: String,
+    /// The id that the topic had before its messages were read, if the client names it.
+    pub topic_id: Option<TopicId>,
     /// The partition.
     pub partition: u32,
     /// The offset that the group must have. One without an offset is at 0.
@@ -86,7 +89,7 @@ pub fn appending(
 /// The part of the service group, and the number of each of its conditions. If a precondition fails, decide again on a newer state.
 ///
 /// # Errors
-/// A topic or partition does not exist, or an advance is invalid.
+/// A topic or partition does not exist, a topic has another id, or an advance is invalid.
 pub fn advancing(
     state: &Reader,
     topics: &Topics,
@@ -96,6 +99,7 @@ pub fn advancing(
     let (mut part, mut numbers) = (Part::default(), Vec::new());
     for (at, it) in advances.iter().enumerate() {
         let topic = topics.existing(&it.topic)?;
+        it.check_topic_id(topic)?;
         part.preconditions.extend(topic.exists());
         let (id, _) = topic.existing_partition(it.partition.into())?;
         it.check(&advances[..at])?;
@@ -114,6 +118,18 @@ pub fn advancing(
 }
 
 impl Advance {
+    /// An offset in a deleted topic says nothing about the messages of a later one with its name.
+    fn check_topic_id(&self, topic: &Topic) -> Result<(), Error> {
+        if self.topic_id.is_none_or(|id| id == topic.id) {
+            return Ok(());
+        }
+        let text = format!(
+            "the topic '{}' has another id, because it was deleted and created again: read the new one from the group's offsets",
+            topic.name
+        );
+        Err(Error::new(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, text))
+    }
+
     fn check(&self, earlier: &[Self]) -> Result<(), Error> {
         let Self { group, topic, partition, from, to, .. } = self;
         let why = if group.is_empty() || !is_valid_name(group) {

@@ -374,26 +374,24 @@ fn the_records_of_compressed_batches_are_checked() {
 }
 
 #[test]
-fn a_node_that_lags_advances_no_offset_of_a_deleted_topic() {
+fn neither_a_node_nor_a_client_that_lags_advances_an_offset_of_a_deleted_topic() {
     use crate::commits::{Advance, advancing};
     use synod_mvcc::{Commit, Refusal, TransactionCommand};
     let mut space = Space::new();
     let first = space.create("a", 1, 1, &[]);
-    let advance = |space: &Space| {
-        let advance = Advance {
-            group: "g".into(),
-            topic: "a".into(),
-            partition: 0,
-            from: 0,
-            to: 1,
-            condition: 1,
-        };
-        let (part, _) = advancing(&space.0.reader(), &space.topics(), &[advance], 0).unwrap();
-        Command::from(TransactionCommand::Commit(Commit { part, ..Commit::default() }))
+    let advance = |space: &Space, topic_id| {
+        let (group, topic) = ("g".into(), "a".into());
+        let advance =
+            Advance { group, topic, topic_id, partition: 0, from: 0, to: 1, condition: 1 };
+        let advanced = advancing(&space.0.reader(), &space.topics(), &[advance], 0);
+        advanced.map(|(part, _)| {
+            Command::from(TransactionCommand::Commit(Commit { part, ..Commit::default() }))
+        })
     };
-    let stale = advance(&space);
+    let stale = advance(&space, None).unwrap();
     space.apply(&space.topics().delete(&first));
-    space.create("a", 2, 1, &[]);
+    let second = space.create("a", 2, 1, &[]);
     assert_eq!(space.try_apply(&stale), Err(Refusal::PreconditionFailed));
-    assert!(space.apply(&advance(&space)));
+    assert!(advance(&space, Some(first.id)).unwrap_err().text.contains("created again"));
+    assert!(space.apply(&advance(&space, Some(second.id)).unwrap()));
 }

@@ -4,7 +4,7 @@
 use crate::limits::{HISTORY_STEP_SECONDS, STREAMS_PAGE_MAX};
 use crate::{StreamsMonitor, messages, reset, restore, transactions};
 use std::time::Duration;
-use synod_access::{Failure, Refused};
+use synod_access::{Failure, Feature, Refused};
 use synod_api::etcdserverpb::ResponseHeader;
 use synod_api::synod::streams::v1 as pb;
 use synod_auth::{Denied, GroupUse, Need, TopicUse};
@@ -75,6 +75,19 @@ impl pb::streams_server::Streams for Streams {
             None => None,
         };
         Ok(Response::new(pb::DescribeTopicResponse { header: header_of(&call), topic }))
+    }
+
+    async fn get_topic_id(
+        &self,
+        request: Request<pb::GetTopicIdRequest>,
+    ) -> Result<Response<pb::GetTopicIdResponse>, Status> {
+        let (call, pb::GetTopicIdRequest { topic: name }) = self.0.admit(request)?;
+        let monitor = self.monitor_for(&call, Need::topic(&name, TopicUse::See)).await?;
+        let topics = monitor.streams().current_topics().await.map_err(failure)?;
+        let topic = topics.existing(&name).map_err(status_of)?;
+        let is_supported = call.access.as_node().status().supports(Feature::OffsetTopicId);
+        let id = if is_supported { topic.id.0.to_vec() } else { Vec::new() };
+        Ok(Response::new(pb::GetTopicIdResponse { header: header_of(&call), id: id.into() }))
     }
 
     async fn create_topic(

@@ -5,7 +5,7 @@ use crate::calls::status_of;
 use crate::limits::COMMIT_MESSAGES_MAX;
 use futures::future::BoxFuture;
 use std::collections::BTreeSet;
-use synod_access::{Access, Failure, Refused, Share};
+use synod_access::{Access, Failure, Feature, Refused, Share};
 use synod_api::synod::transactions::v1::{self as pb, operation::Kind};
 use synod_auth::{Denied, Need, TopicUse};
 use synod_commit_server::errors::{aborted, certain, check_size, quoted, refused};
@@ -15,6 +15,7 @@ use synod_kafka_rules::topics::check_name;
 use synod_kafka_server::Streams;
 use synod_kafka_wire::records::{Header, Record};
 use synod_mvcc::{Part, Refusal};
+use synod_partitions::TopicId;
 use synod_service::errors::failure;
 use synod_service::{Call, Limits};
 use synod_transaction::{Reason, Rejection};
@@ -41,6 +42,16 @@ impl StreamsPlan {
         let names = Vec::from_iter(written.chain(read).collect::<BTreeSet<_>>());
         let noun = if names.len() == 1 { "topic" } else { "topics" };
         format!("the {noun} {}", quoted(names.join(", ").as_bytes()))
+    }
+
+    /// A member of release 0.5 would ignore the id of a topic if a retry reached it.
+    fn check_cluster_version(&self, user: &Access) -> Result<(), Status> {
+        let has_ids = self.advances.iter().any(|advance| advance.topic_id.is_some());
+        if !has_ids || user.as_node().status().supports(Feature::OffsetTopicId) {
+            return Ok(());
+        }
+        let text = "the id of a topic in a commit needs cluster version 6: upgrade all members, and run `synod cluster upgrade`";
+        Err(refused(Code::FailedPrecondition, text))
     }
 
     async fn check_rights(&self, user: &Access) -> Result<(), Status> {
@@ -92,6 +103,7 @@ impl ServicePlan for StreamsPlan {
         Box::pin(async move {
             // First, so that a user without the rights cannot tell which topics exist.
             self.check_rights(&call.access).await?;
+            self.check_cluster_version(&call.access)?;
             let changes = (&self.messages[..], &self.advances[..]);
             let shares = self.streams.shares(&call.access, changes, is_retry).await;
             shares.map_err(|error| certain(status_of(error)))
@@ -133,10 +145,36 @@ fn produce(message: &pb::Produce) -> Result<Produce, Status> {
 
 /// `condition` is the number of the condition that the offset is still the old one.
 fn advance(advance: &pb::Advance, condition: u32) -> Result<Advance, Status> {
-    let pb::Advance { consumer_group: group, topic, partition, from_offset: from, to_offset: to } =
-        advance.clone();
+    let pb::Advance {
+        consumer_group: group,
+        topic,
+        partition,
+        from_offset: from,
+        to_offset: to,
+        topic_id,
+    } = advance.clone();
     check_name(&topic).map_err(status_of)?;
-    Ok(Advance { group, topic, partition, from, to, condition })
+    Ok(Advance {
+        group,
+        topic,
+        topic_id: parse_topic_id(&topic_id)?,
+        partition,
+        from,
+        to,
+        condition,
+    })
+}
+
+fn parse_topic_id(given: &[u8]) -> Result<Option<TopicId>, Status> {
+    if given.is_empty() {
+        return Ok(None);
+    }
+    let id = given.try_into().map_err(|_| {
+        let text =
+            format!("the id of a topic has 16 bytes, not {}: take it from GetTopicId", given.len());
+        refused(Code::InvalidArgument, &text)
+    })?;
+    Ok(Some(TopicId(id)))
 }
 
 /// Each key and value also takes at least a byte for its length.

@@ -320,6 +320,7 @@ fn summary(topic: &Topic, extents: &Extents) -> pb::Topic {
     let partition_count = count(topic.partitions.iter());
     pb::Topic {
         name: topic.name.clone(),
+        id: topic.id.0.to_vec().into(),
         partition_count,
         messages: known().map(|it| it.end_offset.saturating_sub(it.start_offset)).sum(),
         bytes: known().map(|it| it.bytes).sum(),

@@ -261,6 +261,7 @@ const ROUTES: &[Route] = &[
     ("synod.streams.v1.Streams/DeleteTopic", &[("topic", "none")], Root),
     ("synod.streams.v1.Streams/DescribeConsumerGroup", &[("consumer_group", "none")], RootReads),
     ("synod.streams.v1.Streams/DescribeTopic", &[("topic", "none")], RootReads),
+    ("synod.streams.v1.Streams/GetTopicId", &[("topic", "none")], RootReads),
     ("synod.streams.v1.Streams/History", &[("consumer_group", "none")], RootReads),
     ("synod.streams.v1.Streams/History", &[("topic", "none")], RootReads),
     ("synod.streams.v1.Streams/ListBrokers", &[], Login),
