@@ -55,7 +55,7 @@ impl Client {
         participants: &Participants,
         request: pb::CommitRequest,
     ) -> Result<pb::CommitResponse, Status> {
-        let mut plan = Plan::of(&request, participants, &self.call.limits)?;
+        let mut plan = Plan::of(&request, participants)?;
         if plan.has_run_record()
             && let Some(period) = self.period(request.id_lifetime_seconds).await
         {
@@ -101,6 +101,7 @@ impl Client {
 
     /// After an error, this request has certainly written nothing.
     async fn carry_out(&self, plan: &Plan, request: &pb::CommitRequest) -> Result<Outcome, Status> {
+        plan.check(&self.call.limits)?;
         let time_ms = self.call.access.environment().clock.now_ms().cast_signed();
         let author = Author { time_ms, identities: self.identities(&request.znode_digests)? };
         let mut shares = Shares::default();

@@ -53,7 +53,6 @@ impl Plan {
     pub(crate) fn of(
         request: &pb::CommitRequest,
         participants: &Participants,
-        limits: &Limits,
     ) -> Result<Self, Status> {
         let services = participants.0.iter().map(|service| service.new_plan()).collect();
         let mut plan = Self { services, ..Self::default() };
@@ -82,13 +81,14 @@ impl Plan {
             // It is an entry of the default key space all the same, so it needs a user there.
             plan.key_space("");
         }
-
-        plan.check_sizes(limits)?;
-        plan.check_duplicates()?;
-        for service in &plan.services {
-            service.check(limits)?;
-        }
         Ok(plan)
+    }
+
+    /// Refuses a commit that is too large for this member, or that writes something twice.
+    pub(crate) fn check(&self, limits: &Limits) -> Result<(), Status> {
+        self.check_sizes(limits)?;
+        self.check_duplicates()?;
+        self.services.iter().try_for_each(|service| service.check(limits))
     }
 
     /// Adds a key space to the commit, unless it has it.
