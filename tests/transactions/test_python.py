@@ -1,5 +1,6 @@
 """The Python package: its installation, the guide's order service, retries, logins and failover."""
 
+import concurrent.futures
 import contextlib
 import http.server
 import json
@@ -35,7 +36,7 @@ from tests.harness.processes import Command, started
 from tests.harness.run import Run
 from tests.sagas.api import send
 from tests.streams.installs import library, python
-from tests.transactions.topics import ALL_PORTS, add_user, client
+from tests.transactions.topics import ALL_PORTS, add_user, client, expect_refusal
 
 
 def increment(txn: Transaction) -> int:
@@ -186,6 +187,91 @@ def test_a_consumer_processes_each_message_once(run: Run) -> None:
         login = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "SCRAM-SHA-256", "sasl.username": "root"}
         with pytest.raises(Refused, match="cannot log in.*wrong user or password"):
             consume(synod, "orders", take, {**settings, **login, "sasl.password": "wrong"})
+
+
+@pytest.mark.parametrize(("subscription", "protocol"), [("orders", "classic"), ("^ord.*", "consumer")])
+def test_a_consumer_reads_all_of_a_recreated_topic(run: Run, subscription: str, protocol: str) -> None:
+    """Once while it is busy with an old message, and once while it is idle and the new topic has the same length."""
+    library("confluent_kafka")
+    is_busy, may_finish, stop = threading.Event(), threading.Event(), threading.Event()
+
+    def count(txn: Transaction, message: Message) -> None:
+        if message.value == b"first/2":
+            is_busy.set()
+            may_finish.wait()
+        txn.increment(message.value or b"")
+
+    def recreate(name: str) -> None:
+        cluster.attempt("topic", "delete", "orders")
+        cluster.run("topic", "create", "orders", "--partitions=1")
+        cluster.run("produce", "orders", *(f"{name}/{number}" for number in range(5)))
+
+    def counts(name: str) -> list[bytes]:
+        return [found.value for found in synod.read_prefix(name).values()]
+
+    with (run.cluster(ports=("kafka",), size=1) as cluster, client(cluster) as synod,
+          concurrent.futures.ThreadPoolExecutor() as pool):
+        settings = {"bootstrap.servers": cluster.brokers(), "group.id": "counter", "group.protocol": protocol}
+        recreate("first")
+        consuming = pool.submit(consume, synod, subscription, count, settings, stop=stop)
+        try:
+            wait_for("the consumer is busy", lambda: is_busy.is_set() or consuming.done())
+            for name in ("second", "third"):
+                recreate(name)
+                may_finish.set()
+                wait_for("the last message is counted", lambda: bool(synod.get(f"{name}/4")) or consuming.done())
+                assert counts(name) == [b"1"] * 5, consuming.done() and consuming.exception()
+        finally:
+            stop.set()
+            may_finish.set()
+        consuming.result()
+        assert counts("first") == [b"1"] * 2
+
+
+def test_an_offset_belongs_to_one_topic_of_its_name(run: Run) -> None:
+    with run.cluster(ports=("kafka",), size=1) as cluster, client(cluster) as synod:
+        def advance(offset: int, printed_id: str) -> list[str]:
+            return ["txn", "--then", f"advance g orders 0 {offset} {offset + 1} --topic-id {printed_id}"]
+
+        cluster.run("topic", "create", "orders")
+        old, printed = synod.topic_id("orders"), cluster.read("topic", "describe", "orders")["id"]
+        first = Commit().advance("g", "orders", 0, 0, 1, topic_id=old)
+        synod.commit(first, id="first")
+        cluster.run(*advance(1, printed))
+        cluster.run("topic", "delete", "orders")
+        cluster.run("topic", "create", "orders")
+
+        with pytest.raises(Refused, match="created again"):
+            synod.commit(first)
+        assert synod.commit(first, id="first").is_repeated
+        expect_refusal(cluster, "created again", *advance(0, printed))
+        with pytest.raises(Refused, match="16 bytes"):
+            synod.commit(Commit().advance("g", "orders", 0, 0, 1, topic_id=b"short"))
+        synod.commit(Commit().advance("g", "orders", 0, 0, 1, topic_id=synod.topic_id("orders")))
+
+
+def test_a_repeated_commit_is_recognized_before_a_quota_or_limit(run: Run) -> None:
+    with run.cluster(ports=("kafka",), size=1) as cluster, client(cluster) as synod:
+        cluster.run("topic", "create", "orders")
+        order = Commit().produce("orders", "x" * 1000).put("a", "").put("b", "").put("c", "")
+        synod.commit(order, id="order")
+        cluster.run("topic", "quota", "orders", "100")
+
+        def is_full() -> bool:
+            try:
+                synod.commit(order)
+            except Refused as error:
+                return "quota" in str(error)
+            return False
+
+        wait_for("the topic is full", is_full)
+        assert synod.commit(order, id="order").is_repeated
+        cluster.kill("n1")
+        cluster.flags.append("--max-txn-ops=2")
+        cluster.start("n1")
+        with pytest.raises(Refused, match="operations"):
+            synod.commit(order, id="another")
+        assert synod.commit(order, id="order").is_repeated
 
 
 @pytest.mark.parametrize("protocol", ["classic", "consumer"])

@@ -5,12 +5,13 @@ import http.server
 import json
 import pathlib
 import threading
+import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
 import pytest
 
-from synod import Client, Commit, Refused, Unavailable, Unknown
+from synod import Client, Commit, Refused, Transaction, Unavailable, Unknown
 
 pytestmark = pytest.mark.smoke
 
@@ -70,6 +71,32 @@ def test_only_the_429_of_a_proxy_is_retried() -> None:
     with serving(responding(429, {"code": 8, "message": "larger than max"}), SUCCESS) as (address, _):
         with pytest.raises(Refused, match="larger than max"):
             Client(address).commit(PUT)
+
+
+@pytest.mark.parametrize("status", [301, 307, 501])
+def test_what_a_proxy_does_not_pass_on_is_not_retried(status: int) -> None:
+    with serving(responding(status, "")) as (address, requests):
+        with pytest.raises(Refused, match=str(status)):
+            Client(address).commit(PUT, id="a")
+        assert len(requests) == 1
+
+
+def test_a_function_may_outlast_the_timeout() -> None:
+    def convert(txn: Transaction) -> None:
+        time.sleep(2)
+        txn.put("a", "converted")
+
+    with serving(SUCCESS) as (address, requests):
+        Client(address, timeout=2).run(convert)
+        assert len(requests) == 1
+
+
+def test_a_member_of_the_previous_release_has_no_topic_ids() -> None:
+    missing = responding(404, {"code": 5, "message": "The topic 'a' does not exist."})
+    with serving(responding(404, "Not Found"), missing) as (address, _):
+        assert Client(address).topic_id("a") == b""
+        with pytest.raises(Refused, match="does not exist"):
+            Client(address).topic_id("a")
 
 
 def test_no_retry_comes_before_retry_after() -> None:

@@ -4,19 +4,20 @@ import base64
 import dataclasses
 import hashlib
 import inspect
+import itertools
 import os
 import re
 import secrets
 import ssl
 import time
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import NoReturn, Self, TypeVar
 
 from synod._commit import Commit, Data, EncodedItem, Json, Key, encoded, key_json, split, to_bytes
 from synod._endpoint import Endpoint
 from synod._environment import user_of_environment
 from synod._errors import AlreadyCommitted, ConditionFailed, Refused, Unavailable, Unknown
-from synod._gateway import COMMIT, OUTCOME, RANGE, READ, Gateway, attempts
+from synod._gateway import COMMIT, OUTCOME, RANGE, READ, TOPIC_ID, Gateway, attempts
 from synod._items import Attributes, Item, dumps, loads
 
 T = TypeVar("T")
@@ -113,6 +114,13 @@ class Client:
         values, results = self._read(list(keys), wanted, self._deadline())
         return values, [loads(it.get("item")) for it in results]
 
+    def topic_id(self, topic: str) -> bytes:
+        """Returns the id that tells a topic from earlier and later ones of its name, for `Commit.advance`.
+
+        It is empty, and requires nothing, below cluster version 6. A topic that does not exist raises `Refused`.
+        """
+        return self._topic_id(topic, self._deadline())
+
     def commit(self, commit: Commit, *, id: str | None = None, id_lifetime_seconds: int = 0) -> Committed:
         """Applies all operations, or raises `ConditionFailed`.
 
@@ -137,6 +145,7 @@ class Client:
 
         The function runs again if anything it has read has changed, so it should have no other effects. With an id,
         it also runs again after an unknown outcome, and commits at most once: a later call raises `AlreadyCommitted`.
+        The first run may take any time: the timeout begins anew with each of its requests.
 
         A `fingerprint`, such as the body of a request, says what the id is used for. If the id has committed with
         another fingerprint, the call raises `Refused` instead. The id stays as long as that of `commit`.
@@ -144,12 +153,11 @@ class Client:
         if id is None and (fingerprint is not None or id_lifetime_seconds):
             raise ValueError("a fingerprint or a lifetime belongs to an id: give one")
         self._check_lifetime(id_lifetime_seconds)
-        deadline, run_id = self._deadline(), None if id is None else _RunId.of(id, fingerprint, id_lifetime_seconds)
+        run_id = None if id is None else _RunId.of(id, fingerprint, id_lifetime_seconds)
         # The result of each run that may have committed, by what it writes to the key of the id.
         in_doubt: dict[bytes, T] = {}
         try:
-            for _ in attempts(deadline):
-                transaction = Transaction(self, deadline)
+            for transaction in self._runs():
                 if run_id and (recorded := transaction.get(run_id.key)) is not None:
                     # No other run can commit any more.
                     results, in_doubt = in_doubt, {}
@@ -180,6 +188,23 @@ class Client:
 
     def _deadline(self) -> float:
         return time.monotonic() + self._timeout
+
+    def _runs(self) -> Iterator["Transaction"]:
+        """Later runs end within one timeout after the first commit was sent, which the lifetime of an id outlasts."""
+        first = Transaction(self, self._deadline(), is_first=True)
+        yield first
+        for _ in itertools.islice(attempts(first._deadline), 1, None):
+            yield Transaction(self, first._deadline)
+
+    def _topic_id(self, topic: str, deadline: float) -> bytes:
+        try:
+            answer = self._gateway.call(TOPIC_ID, {"topic": topic}, (), deadline, repeats=True)
+        except Refused as error:
+            # A member of release 0.5 does not know the path.
+            if not error.code and "responds with 404" in str(error):
+                return b""
+            raise
+        return base64.b64decode(answer.get("id", ""))
 
     def _read(self, keys: Sequence[Key], items: Sequence[EncodedItem],
               deadline: float) -> tuple[list[KeyValue | None], list[Json]]:
@@ -266,9 +291,9 @@ class _RunId:
 class Transaction(Commit):
     """One run of the function of `Client.run`. It keeps writes until the function returns, and `get` sees them."""
 
-    def __init__(self, client: Client, deadline: float) -> None:
+    def __init__(self, client: Client, deadline: float, *, is_first: bool = False) -> None:
         super().__init__()
-        self._client, self._deadline = client, deadline
+        self._client, self._deadline, self._is_first = client, deadline, is_first
         self._seen: dict[Key, KeyValue | None] = {}
         self._seen_items: dict[EncodedItem, Json] = {}
 
@@ -280,15 +305,21 @@ class Transaction(Commit):
         """Returns the values of several keys, with at most one request."""
         wanted = [split(key) for key in keys]
         missing = list({key for key in wanted if key not in self._writes and key not in self._seen})
-        self._seen.update(zip(missing, self._client._read(missing, (), self._deadline)[0], strict=True))
+        self._seen.update(zip(missing, self._client._read(missing, (), self._next_deadline())[0], strict=True))
         return [self._value_of(key) for key in wanted]
 
     def get_item(self, table: str, key: Attributes) -> Item | None:
         """Returns an item; None if it does not exist. Unlike `get`, it does not see the transaction's own writes."""
         wanted = EncodedItem(table, dumps(key))
         if wanted not in self._seen_items:
-            self._seen_items[wanted] = self._client._read((), [wanted], self._deadline)[1][0]
+            self._seen_items[wanted] = self._client._read((), [wanted], self._next_deadline())[1][0]
         return loads(self._seen_items[wanted].get("item"))
+
+    def _next_deadline(self) -> float:
+        """The deadline of a request that begins now. In the first run, the function's own time does not count."""
+        if self._is_first:
+            self._deadline = self._client._deadline()
+        return self._deadline
 
     def _value_of(self, key: tuple[str, bytes]) -> bytes | None:
         """The value of a key that the transaction has read or written, after its own writes."""
@@ -329,7 +360,7 @@ class Transaction(Commit):
             self._check(item, version=read.get("item_version", ""))
         try:
             # An id or an offset tells afterwards what a silent node has done, so another node can take over.
-            self._client._commit(self, self._deadline, lifetime=run_id.lifetime_seconds if run_id else 0,
+            self._client._commit(self, self._next_deadline(), lifetime=run_id.lifetime_seconds if run_id else 0,
                                  is_patient=not (run_id or self._advances()))
             return True
         except ConditionFailed as failure:
@@ -342,5 +373,5 @@ class Transaction(Commit):
         return False
 
     def _is_current(self) -> bool:
-        now = self._client._read(list(self._seen), list(self._seen_items), self._deadline)
+        now = self._client._read(list(self._seen), list(self._seen_items), self._next_deadline())
         return now == (list(self._seen.values()), list(self._seen_items.values()))

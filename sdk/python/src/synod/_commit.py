@@ -156,10 +156,16 @@ class Commit:
                                   **({} if partition is None else {"partition": partition}),
                                   "headers": [{"name": name, **encoded(value=it)} for name, it in pairs]})
 
-    def advance(self, group: str, topic: str, partition: int, from_offset: int, to_offset: int) -> Self:
-        """Moves a consumer group's offset, and requires that it still is `from_offset`. A group without one is at 0."""
+    def advance(self, group: str, topic: str, partition: int, from_offset: int, to_offset: int, *,
+                topic_id: bytes = b"") -> Self:
+        """Moves a consumer group's offset, and requires that it still is `from_offset`. A group without one is at 0.
+
+        `topic_id` is what `Client.topic_id` has returned before the messages were read. If the topic has been created
+        again since, the commit is refused. Without it, the offset applies to whichever topic has the name.
+        """
         return self._add(advance={"consumer_group": group, "topic": topic, "partition": partition,
-                                  "from_offset": str(from_offset), "to_offset": str(to_offset)})
+                                  "from_offset": str(from_offset), "to_offset": str(to_offset),
+                                  **encoded(topic_id=topic_id or None)})
 
     def if_item(self, table: str, key: Attributes, condition: str, *, names: Mapping[str, str] | None = None,
                 values: Attributes | None = None) -> Self:

@@ -2,6 +2,8 @@
 
 The commit for a message also advances the group's offset, on condition that no other commit has done so. Therefore the
 committed offset says whether a message has been processed, after a crash, a rebalance and an unknown outcome alike.
+The commit also names the id of the topic. If that has changed, the consumer's positions belong to a deleted topic, and
+a new consumer replaces it.
 """
 
 import contextlib
@@ -15,6 +17,7 @@ from typing import Any
 
 from synod._client import Client, Transaction
 from synod._errors import Refused, Unavailable, Unknown
+from synod._topic_ids import TopicChanged, TopicIds
 
 # The longest wait for a message before `stop` is looked at again.
 POLL_SECONDS = 0.5
@@ -26,6 +29,9 @@ TOPIC_LIST_SECONDS = 2.0
 RETRY_SECONDS = 0.1
 # How a node refuses a login. The client reports a connection that breaks during a login with the same code.
 REFUSED_LOGIN = "Authentication failed: "
+# Errors that no retry ends, besides those about rights. After the first two, the client would skip messages.
+LASTING_ERRORS = {"_BAD_COMPRESSION", "_NOT_IMPLEMENTED", "_AUTO_OFFSET_RESET", "INVALID_GROUP_ID",
+                  "INVALID_SESSION_TIMEOUT", "TOPIC_EXCEPTION", "UNSUPPORTED_ASSIGNOR"}
 # Makes a subscription a regular expression.
 PATTERN_PREFIX = "^"
 
@@ -51,7 +57,8 @@ def consume(client: Client, topics: str | Sequence[str], function: Callable[[Tra
 
     `settings` are those of confluent-kafka's consumer, with at least `bootstrap.servers` and `group.id`. Failures of
     nodes are retried without end, and a topic that does not exist is waited for; both log a warning. Any other error,
-    also one of the function, is raised, and leaves its message as the next one of the group.
+    also one of the function, is raised, and leaves its message as the next one of the group. A topic that is
+    deleted and created again is read anew.
     """
     if missing := [name for name in ("bootstrap.servers", "group.id") if not settings.get(name)]:
         raise ValueError(f"the settings of the consumer lack {' and '.join(missing)}")
@@ -72,12 +79,19 @@ def consume(client: Client, topics: str | Sequence[str], function: Callable[[Tra
             raise Refused(f"the consumer cannot log in: {error.str()}")
 
     complete = {"auto.offset.reset": "earliest", **settings, "enable.auto.commit": False, "error_cb": on_error}
-    with contextlib.closing(kafka.Consumer(complete)) as consumer:
-        subscription = [topics] if isinstance(topics, str) else list(topics)
-        consumer.subscribe(subscription)
-        names = [name for name in subscription if not name.startswith(PATTERN_PREFIX)]
-        member = _Member(kafka, consumer, str(settings["group.id"]), names)
-        _Processor(client, member, function, stop or threading.Event()).run()
+    subscription = [topics] if isinstance(topics, str) else list(topics)
+    names = [name for name in subscription if not name.startswith(PATTERN_PREFIX)]
+    topic_ids, stop = TopicIds(client), stop or threading.Event()
+    topic_ids.learn(names)
+    while not stop.is_set():
+        with contextlib.closing(kafka.Consumer(complete)) as consumer:
+            consumer.subscribe(subscription)
+            member = _Member(kafka, consumer, str(settings["group.id"]), names)
+            try:
+                _Processor(client, member, topic_ids, function, stop).run()
+            except TopicChanged:
+                # One new consumer then serves all topics that a pattern has matched.
+                topic_ids.learn({partition.topic for partition in consumer.assignment()})
 
 
 @dataclasses.dataclass
@@ -131,7 +145,7 @@ class _Member:
         return max(0, int(found.offset))
 
     def refuse_if_lasting(self, error: Any) -> None:
-        if error.fatal() or error.name().endswith("AUTHORIZATION_FAILED"):
+        if error.fatal() or error.name() in LASTING_ERRORS or error.name().endswith("AUTHORIZATION_FAILED"):
             raise Refused(f"the group {self.group!r} cannot consume: {error.str()}")
 
 
@@ -139,6 +153,7 @@ class _Member:
 class _Processor:
     client: Client
     member: _Member
+    topic_ids: TopicIds
     function: Callable[[Transaction, Message], object]
     stop: threading.Event
     # For each partition, the offset that this consumer has committed last. Another one may have gone on since.
@@ -146,6 +161,7 @@ class _Processor:
 
     def run(self) -> None:
         while not self.stop.is_set():
+            self.topic_ids.check_in_turn()
             if message := self.member.poll():
                 self.process(message)
 
@@ -157,10 +173,12 @@ class _Processor:
                     return
             except (Unavailable, Unknown) as error:
                 log.warning("retrying offset %d of %s/%d: %s", message.offset, message.topic, message.partition, error)
+            self.topic_ids.check_in_turn()
             self.stop.wait(RETRY_SECONDS)
 
     def attempt(self, message: Message) -> bool:
         """Returns whether the message is processed now."""
+        topic_id = self.topic_ids.of(message.topic)
         partition = message.topic, message.partition
         committed = self.offsets.pop(partition, None)
         if committed is None or committed != message.offset:
@@ -168,15 +186,16 @@ class _Processor:
             committed = self.member.committed_offset(message)
         if committed > message.offset:
             return True
-        if not self.commit(message, committed):
+        if not self.commit(message, topic_id, committed):
             return False
         self.offsets[partition] = message.offset + 1
         return True
 
-    def commit(self, message: Message, committed: int) -> bool:
+    def commit(self, message: Message, topic_id: bytes, committed: int) -> bool:
         """Returns False if the group is no longer at the offset `committed`."""
         def process_and_advance(transaction: Transaction) -> object:
-            transaction.advance(self.member.group, message.topic, message.partition, committed, message.offset + 1)
+            transaction.advance(self.member.group, message.topic, message.partition, committed, message.offset + 1,
+                                topic_id=topic_id)
             return self.function(transaction, message)
 
         try:
@@ -185,6 +204,7 @@ class _Processor:
         except (Unavailable, Unknown):
             raise
         except Exception:
+            self.topic_ids.check(message.topic)
             # If another commit has processed the message, the advance fails, or the function fails on its writes.
             if self.member.committed_offset(message) != committed:
                 return False

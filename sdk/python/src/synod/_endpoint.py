@@ -27,6 +27,8 @@ IDLE_CONNECTIONS_MAX = 32
 SEND_BYTES_MAX = 16 << 10
 # gRPC's codes.
 RESOURCE_EXHAUSTED, UNAVAILABLE = 8, 14
+# Redirects and unsupported requests. A proxy has not passed such a request on, and would not pass on a retry.
+NOT_FORWARDED = (301, 302, 307, 308, 501, 505)
 # Texts of the server, and what they mean here.
 HINTS = {"etcdserver: user name is empty": "the cluster needs a login: give `user` or SYNOD_USER",
          "with `synod txn` by --keyspace-user": "in `key_space_users`"}
@@ -133,7 +135,8 @@ class Endpoint:
         code = answer.get("code")
         for text_of_commands, own in HINTS.items():
             why = why.replace(text_of_commands, own)
-        outcome = response.getheader("Grpc-Metadata-Synod-Outcome", "refused" if 400 <= response.status < 500 else "")
+        is_refusal = 400 <= response.status < 500 or response.status in NOT_FORWARDED
+        outcome = response.getheader("Grpc-Metadata-Synod-Outcome", "refused" if is_refusal else "")
         if outcome != "refused":
             raise Unknown(why)
         if code == UNAVAILABLE or (code == RESOURCE_EXHAUSTED and "too many requests" in why):

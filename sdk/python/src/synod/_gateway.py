@@ -19,7 +19,7 @@ UNAUTHENTICATED = 16
 # The paths below `/v3/`.
 COMMIT, READ, OUTCOME, AUTHENTICATE = (
     f"synod/transactions/{name}" for name in ("commit", "read", "outcome", "authenticate"))
-RANGE = "kv/range"
+RANGE, TOPIC_ID = "kv/range", "synod/streams/gettopicid"
 
 
 def attempts(deadline: float) -> Iterator[None]:
@@ -65,7 +65,7 @@ class Gateway:
                 return self.attempt(self.endpoints[at], path, body, key_spaces, deadline, is_patient)
             except (Unavailable, Unknown) as error:
                 self.current, last = (at + 1) % len(self.endpoints), error
-                doubt = error if isinstance(error, Unknown) and path not in (READ, RANGE) else doubt
+                doubt = error if isinstance(error, Unknown) and path not in (READ, RANGE, TOPIC_ID) else doubt
                 if doubt and not repeats:
                     raise
                 if isinstance(error, Throttled):
