@@ -3,7 +3,7 @@
 //! # Invariants
 //! - Each event is reported once and in order.
 //! - When a member is lost, the watch continues at another one, after the last reported revision.
-//!   If that revision was compacted meanwhile, the watch ends with an error.
+//!   If that revision was compacted meanwhile, or belongs to a former cluster, the watch ends with an error.
 
 mod cursor;
 
@@ -149,7 +149,8 @@ impl Watcher {
     ///
     /// # Errors
     /// [`Error::Refused`] ends the watch: events were compacted before they were reported
-    /// ([`Refusal::compacted_at`]), or the server canceled the watch.
+    /// ([`Refusal::compacted_at`]), or the server canceled the watch. If another cluster has taken over the endpoints,
+    /// all events count as compacted.
     pub async fn next(&mut self) -> Result<Changes, Error> {
         loop {
             let received = match &mut self.stream {
@@ -200,6 +201,15 @@ impl Watcher {
         match self.cursor.process(response) {
             Update::Nothing => Ok(None),
             Update::Changes(changes) => Ok(Some(changes)),
+            Update::OtherCluster(revision) => {
+                self.stream = None;
+                let message = "the cluster was restored or created again, so its history is gone: read the keys again".into();
+                Err(Error::Refused(Refusal {
+                    code: Code::OutOfRange,
+                    message,
+                    compacted_at: Some(revision),
+                }))
+            }
             Update::Ended { compacted_at, reason } => {
                 self.stream = None;
                 if self.client.logs_in_after(&reason) {

@@ -10,6 +10,8 @@ pub(super) struct Cursor {
     next: i64,
     /// The first revision of the current stream. Older events were already reported.
     opened_at: i64,
+    /// The cluster whose revisions these are, once a server has named it.
+    cluster_id: Option<u64>,
 }
 
 /// The meaning of a response.
@@ -19,6 +21,8 @@ pub(super) enum Update {
     Nothing,
     /// New events.
     Changes(Changes),
+    /// The endpoint belongs to another cluster now, which is at this revision.
+    OtherCluster(i64),
     /// The watch has ended.
     Ended {
         /// The oldest available revision, if the watch ended because of a compaction.
@@ -30,7 +34,7 @@ pub(super) enum Update {
 
 impl Cursor {
     pub(super) fn new(start: i64) -> Self {
-        Self { next: start, opened_at: start }
+        Self { next: start, opened_at: start, cluster_id: None }
     }
 
     pub(super) fn next_revision(&self) -> i64 {
@@ -49,6 +53,11 @@ impl Cursor {
             return Update::Ended { compacted_at, reason: response.cancel_reason };
         }
         let now = response.header.as_ref().map_or(0, |header| header.revision);
+        let named = response.header.as_ref().map(|header| header.cluster_id).filter(|id| *id != 0);
+        self.cluster_id = self.cluster_id.or(named);
+        if named.is_some() && named != self.cluster_id {
+            return Update::OtherCluster(now);
+        }
         if response.events.is_empty() {
             // A "created" response carries the server's revision, which matters only if the watch
             // starts now. A progress notification says that all events up to its revision were
@@ -117,6 +126,18 @@ mod tests {
         };
         assert_eq!((changes.events.len(), changes.revision), (1, 6));
         assert_eq!(cursor.process(response(false, 9, &[5])), Update::Nothing);
+    }
+
+    #[test]
+    fn a_revision_of_one_cluster_is_no_position_in_another() {
+        let created = |cluster_id, revision| WatchResponse {
+            header: Some(ResponseHeader { cluster_id, revision, ..ResponseHeader::default() }),
+            ..response(true, 0, &[])
+        };
+        let mut cursor = Cursor::new(0);
+        assert_eq!(cursor.process(created(7, 900)), Update::Nothing);
+        assert_eq!(cursor.process(created(7, 890)), Update::Nothing, "a member that lags");
+        assert_eq!(cursor.process(created(8, 3)), Update::OtherCluster(3));
     }
 
     #[test]
