@@ -75,7 +75,10 @@ impl Gateway {
             async move {
                 Ok(match call_of(request.uri().path()).map(str::to_owned) {
                     Some(path) => gateway.answer(&path, request, grpc).await,
-                    None => reply::not_found(),
+                    None => {
+                        reply::skip(request.into_body()).await;
+                        reply::not_found()
+                    }
                 })
             }
         }))
@@ -84,9 +87,11 @@ impl Gateway {
     /// Answers a request to `path`, the part after `/v3/`.
     async fn answer(self, path: &str, request: Request<Body>, grpc: Services) -> Response<Body> {
         let Some(method) = methods::find(path) else {
+            reply::skip(request.into_body()).await;
             return reply::error(StatusCode::NOT_FOUND, "Not Found");
         };
         if request.method() != Verb::POST {
+            reply::skip(request.into_body()).await;
             return reply::method_not_allowed();
         }
         let streams =

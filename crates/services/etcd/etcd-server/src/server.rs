@@ -23,11 +23,15 @@ use futures::future::BoxFuture;
 use std::sync::Arc;
 use synod_access::AccessControl;
 use synod_frontend::grpc::{self, FastPath};
-use synod_frontend::http::{self, Handlers};
+use synod_frontend::http::{self, Handlers, Services};
 use synod_frontend::{ClientPort, Dialect, Frontend, Pages, ShutdownSignal, Site};
 use synod_service::errors::failure;
 use synod_service::{Limits, ServiceBase};
+use tonic::body::Body;
+use tonic::codegen::http::{Request, Response};
 use tonic::service::Routes;
+use tonic::{Code, Status};
+use tower::{ServiceExt, service_fn};
 
 const DIALECT: Dialect =
     Dialect { version: ETCD_VERSION, version_page: version::page, status_of: failure };
@@ -86,6 +90,25 @@ pub fn pages(frontend: Frontend) -> Pages {
     Pages { frontend, dialect: DIALECT }
 }
 
+/// Adds the text that tonic leaves out of its response to an unknown service or method.
+fn naming_unknown_methods(grpc: Services) -> Services {
+    Services::new(service_fn(move |request: Request<Body>| {
+        let (uri, grpc) = (request.uri().clone(), grpc.clone());
+        async move {
+            let response: Response<Body> = grpc.oneshot(request).await?;
+            let status = Status::from_header_map(response.headers());
+            if status.is_some_and(|status| {
+                status.code() == Code::Unimplemented && status.message().is_empty()
+            }) {
+                return Ok(
+                    Status::unimplemented(format!("unknown method {}", uri.path())).into_http()
+                );
+            }
+            Ok(response)
+        }
+    }))
+}
+
 /// Adds services to the routes of a port.
 type Extend<'a> = Box<dyn FnOnce(Routes, &ServiceBase, &LockPort) -> Routes + 'a>;
 
@@ -109,7 +132,7 @@ pub fn serve_with(
     let routes = extend(routes(&base, &locks, wakeups), &base, &locks);
     let grpc = grpc::services(routes.clone(), &frontend, DIALECT, message_bytes_max);
     let mut services = pages.before(
-        grpc.clone(),
+        naming_unknown_methods(grpc.clone()),
         Gateway::new(message_bytes_max, frontend.memory.clone()).before(grpc),
     );
     if let Some(Site(before)) = frontend.extensions.get() {

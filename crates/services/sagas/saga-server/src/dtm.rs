@@ -20,6 +20,7 @@ use synod_access::{Access, AuditedRequest, Credentials, draw};
 use synod_frontend::accounting::{HttpThrottle, WAIT_MAX};
 use synod_frontend::grpc::address_of;
 use synod_frontend::http::Services;
+use synod_frontend::reply::skip;
 use synod_frontend::{Frontend, ProtocolCounters, RequestId, RunningRequest};
 use synod_saga_rules::{Status, Transaction};
 use tokio::sync::Semaphore;
@@ -28,6 +29,10 @@ use tonic::body::Body;
 use tower::{ServiceExt, service_fn};
 
 const ROOT: &str = "/api/dtmsvr/";
+
+/// Where dtm serves its other protocols.
+const JSON_RPC_PATH: &str = "/api/json-rpc";
+const GRPC_SERVICE: &str = "/dtmgimp.Dtm/";
 
 /// The protocol's name in metrics and in the audit log.
 const PROTOCOL: &str = "sagas";
@@ -70,8 +75,10 @@ pub fn before(sagas: Sagas, frontend: &Frontend, others: Services) -> Services {
         async move { Ok(api.serve(request).await) }
     }));
     Services::new(service_fn(move |request: Request<Body>| {
-        if request.uri().path().starts_with(ROOT) { own.clone() } else { others.clone() }
-            .oneshot(request)
+        let is_own = [ROOT, JSON_RPC_PATH, GRPC_SERVICE]
+            .iter()
+            .any(|start| request.uri().path().starts_with(start));
+        if is_own { own.clone() } else { others.clone() }.oneshot(request)
     }))
 }
 
@@ -93,13 +100,19 @@ pub(crate) struct RequestCounters(OnceLock<Arc<ProtocolCounters>>);
 impl Api {
     async fn serve(&self, request: Request<Body>) -> Response<Body> {
         let (parts, body) = request.into_parts();
+        let Some(wanted) = parts.uri.path().strip_prefix(ROOT) else {
+            skip(body).await;
+            return reply::other_protocol(parts.uri.path().starts_with(GRPC_SERVICE));
+        };
         // Base URLs often end with a slash.
-        let wanted = parts.uri.path()[ROOT.len()..].trim_start_matches('/');
+        let wanted = wanted.trim_start_matches('/');
         let Some((name, route)) = ROUTES.into_iter().find(|(name, _)| *name == wanted) else {
+            skip(body).await;
             return Reply::unsupported(wanted).into();
         };
         let method = if matches!(route, Route::Change(_)) { Method::POST } else { Method::GET };
         if parts.method != method {
+            skip(body).await;
             return Reply::error(
                 StatusCode::METHOD_NOT_ALLOWED,
                 format!("`{name}` needs {method}"),
@@ -143,8 +156,12 @@ impl Api {
     ) -> Result<Reply, Error> {
         let access = self.authenticate(name, parts).await?;
         running.entry.set_user(&access);
-        throttle.admit(&access, 0, WAIT_MAX).await.map_err(Error::Throttled)?;
-        throttle.pace(&mut body);
+        if matches!(route, Route::Change(Operation::Abort)) {
+            throttle.admit_release(&access).await;
+        } else {
+            throttle.admit(&access, 0, WAIT_MAX).await.map_err(Error::Throttled)?;
+            throttle.pace(&mut body);
+        }
         let about = |gid: &str| access.about(format!("gid={}", gid.as_bytes().escape_ascii()));
         match route {
             Route::NewGid => Ok(Reply::gid(u128::from_le_bytes(draw()?))),

@@ -142,6 +142,8 @@ enum Decoded {
     Request(Request),
     Malformed,
     Unknown,
+    /// Too short for the id that a response needs.
+    Headless,
 }
 
 impl Conversation {
@@ -347,9 +349,13 @@ impl Conversation {
                 self.refuse(node, asked, ErrorCode::MarshallingError);
                 return Ok(());
             }
-            Decoded::Unknown => {
+            Decoded::Headless => {
                 self.refuse(node, asked, ErrorCode::Unimplemented);
                 self.state = State::Ended;
+                return Ok(());
+            }
+            Decoded::Unknown => {
+                self.refuse(node, asked, ErrorCode::Unimplemented);
                 return Ok(());
             }
         };
@@ -511,7 +517,7 @@ impl Conversation {
 fn decode(frame: &Bytes, at: Instant) -> (Asked, Decoded) {
     let mut fields = frame.clone();
     let Ok(head) = RequestHead::read(&mut fields) else {
-        return (Asked { xid: 0, operation: None, at, bytes: frame.len() }, Decoded::Unknown);
+        return (Asked { xid: 0, operation: None, at, bytes: frame.len() }, Decoded::Headless);
     };
     let operation = Operation::of(head.operation);
     let decoded = match operation {

@@ -57,6 +57,19 @@ impl Reply {
     }
 }
 
+/// Refuses a call of dtm's gRPC or JSON-RPC, in that protocol.
+pub(super) fn other_protocol(is_grpc: bool) -> Response<Body> {
+    const METHOD_NOT_FOUND: i32 = -32601;
+
+    let message = "synod: dtm's gRPC and JSON-RPC are not supported: use its HTTP client with the base URL http://HOST:2379/api/dtmsvr";
+    if is_grpc {
+        return tonic::Status::unimplemented(message).into_http();
+    }
+    let error = json!({ "code": METHOD_NOT_FOUND, "message": message });
+    Reply(StatusCode::NOT_IMPLEMENTED, json!({ "jsonrpc": "2.0", "id": null, "error": error }))
+        .into()
+}
+
 fn time(milliseconds: u64) -> String {
     Timestamp::from_millisecond(milliseconds.cast_signed()).unwrap_or(Timestamp::MAX).to_string()
 }

@@ -94,16 +94,19 @@ fn a_session_moves_to_the_connection_that_knows_its_password() {
 }
 
 #[test]
-fn an_unknown_operation_ends_the_connection() {
+fn an_unknown_operation_is_refused_alone() {
     let (mut client, root) = begin();
     client.send_raw(7, UNKNOWN, |_| {});
     let answer = client.receive().unwrap();
     assert_eq!((answer.head.xid, answer.error()), (7, Some(ErrorCode::Unimplemented)));
-    assert!(client.is_closed());
+    if servers::real().is_some() {
+        // ZooKeeper also fails the client's other requests.
+        assert!(client.is_closed());
+        return;
+    }
     // A check is part of a multi.
-    let mut client = another(&client);
     assert_eq!(client.ask(&check(&root, 0)).error(), Some(ErrorCode::Unimplemented));
-    assert!(client.is_closed());
+    assert_eq!(client.stat(&root).version, 0);
 }
 
 #[test]

@@ -119,8 +119,8 @@ fn clients_of_all_ports_count_until_they_leave() {
     assert_has(&ask(address, "stat"), &["recved=4,sent=4)", "Received: 1\n"]);
     ask(address, "crst");
     assert_has(&ask(address, "stat"), &["recved=0,sent=0)", "Received: 3\n"]);
-    // These never get a response.
-    client.send_raw(9, synod_testkit::zookeeper::UNKNOWN, |_| {});
+    // The second one never gets a response.
+    client.send(&Request::Close);
     client.send(&set("/a", "", -1));
     drop(client);
     assert_has(&until(address, "srvr", "Connections: 1\n"), &["Outstanding: 0\n"]);

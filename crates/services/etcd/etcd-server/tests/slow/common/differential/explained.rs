@@ -41,7 +41,7 @@ pub const RULES: &[Rule] = &[
     },
     Rule {
         name: "stray",
-        reason: "a method that there is not is `Unimplemented`, without a text",
+        reason: "the text for an unknown method has its whole path",
         forgive: stray,
         parts: false,
     },
@@ -160,8 +160,8 @@ fn stray(step: &Step, subject: &mut Answer, oracle: &mut Answer) {
         }
         _ => false,
     };
-    let ours = Answer::Error(Code::Unimplemented, String::new());
-    if matches!(step, Step::Stray { .. }) && refused && *subject == ours {
+    let is_ours = matches!(subject, Answer::Error(Code::Unimplemented, text) if text.starts_with("unknown method "));
+    if matches!(step, Step::Stray { .. }) && refused && is_ours {
         *subject = oracle.clone();
     }
 }
