@@ -1,5 +1,7 @@
 """Bad input, broken services, rights, and what operators see and do."""
 
+import contextlib
+import http.client
 import json
 import ssl
 import subprocess
@@ -63,6 +65,40 @@ def test_bad_input(run: Run) -> None:
         api.await_status("long", "succeed")
 
 
+def test_an_ambiguous_response_ships_nothing(run: Run) -> None:
+    """A wrapped refusal is compensated. A vague response waits for an operator, who sees why."""
+    with Service().running() as service, run.nodes(SAGAS_ON_LOOPBACK, size=1) as cluster:
+        api = start(cluster)
+        api.expect(409, "submit", saga("wrapped", service.url, "refuse-wrapped", "ship", wait_result=True))
+        for name, reason in (("vague", "outside of `dtm_result`"), ("accept", "202 does not say")):
+            api.expect(200, "submit", saga(name, service.url, name, "ship"))
+            eventually(lambda: expect(reason in cluster.run("saga", "show", name), f"{name} shows no reason"))
+            expect(api.status(name) == "submitted", f"{name} has ended")
+        expect(all(it.path != "/ship" for calls in service.calls.values() for it in calls), f"{service.calls}")
+
+        message = {"trans_type": "msg", "steps": [{"action": f"{service.url}/accept"}], "payloads": ["{}"]}
+        api.expect(200, "submit", {"gid": "message", **message, "wait_result": True})
+        asking = {"gid": "asking", **message, "query_prepared": f"{service.url}/vague", "timeout_to_fail": 1}
+        api.expect(200, "prepare", asking)
+        eventually(lambda: expect("outside of" in cluster.run("saga", "show", "asking"), "the query has no reason"))
+        expect(api.status("asking") == "prepared", "a vague response has decided the message")
+
+
+def test_an_unsupported_call_keeps_its_connection(run: Run) -> None:
+    """Also if its body is larger than what the node reads together with the head."""
+    with run.nodes(SAGAS_ON_LOOPBACK, size=1) as cluster:
+        start(cluster)
+        with contextlib.closing(http.client.HTTPConnection(cluster.host("n1"), CLIENT_PORT, timeout=60)) as connection:
+            connection.connect()
+            connection.auto_open = False
+            for path, status, text in (("/api/dtmsvr/prepareWorkflow", 501, "not supported"),
+                                       ("/api/json-rpc", 501, "-32601"), ("/api/dtmsvr/query", 405, "needs GET"),
+                                       ("/v3/kv/absent", 404, ""), ("/v2/keys/a", 404, ""), ("/v3/kv/absent", 404, "")):
+                connection.request("POST", path, b" " * 500_000)
+                response = connection.getresponse()
+                expect(response.status == status and text in response.read().decode(), f"{path}: {response.status}")
+
+
 def test_broken_services(run: Run) -> None:
     """Nonsense, redirects and silence are retried and shown, and delay no other service; doctor, retry and stop."""
     with Service().running() as service, Service().running() as other, run.nodes(SAGAS_ON_LOOPBACK) as cluster:
@@ -110,7 +146,7 @@ def test_broken_services(run: Run) -> None:
 
 
 def test_limits(run: Run) -> None:
-    """Finished transactions expire; at the quota none begins, but open ones end; without --saga-urls all pause."""
+    """Finished transactions expire; at the quota only open ones go on; without --saga-urls all pause."""
     flags = (SAGAS_ON_LOOPBACK, "--saga-keep-finished=3s", "--quota-backend-bytes=3000000")
     with Service().running() as service, run.nodes(*flags, size=1) as cluster:
         api = start(cluster)
@@ -133,6 +169,7 @@ def test_limits(run: Run) -> None:
         large = [json.dumps(run.chance.randbytes(400_000).hex())]
         numbers = iter(range(10 ** 6))
         eventually(lambda: api.expect(507, "submit", saga(str(next(numbers)), service.url, "fail", payloads=large)))
+        api.expect(200, "submit", saga("open", service.url, "fail", retry_interval=3600))
         service.repaired.set()
         cluster.run("saga", "retry", "open")
         api.await_status("open", "succeed")

@@ -17,7 +17,7 @@ pub(crate) const REQUEST_BYTES_MIN: usize = 16 << 10;
 /// How long a client may take to send its body.
 pub(crate) const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The response of a service. Only its field `dtm_result` and its beginning matter.
+/// The response of a service. All of it is searched for a result.
 pub(crate) const RESPONSE_BYTES_MAX: usize = 1 << 20;
 
 /// The beginning of a response that an error quotes.
