@@ -4,6 +4,8 @@
     PROGRAM consume BROKERS TOPIC GROUP    joins the group, and prints `PARTITION OFFSET KEY:VALUE` for each message
     PROGRAM copy BROKERS TOPIC ID          with ID as its group and its transactional id, copies each committed message
                                            to `TOPIC-copy`: in a transaction that it aborts, and in one that it commits
+    PROGRAM report BROKERS TOPIC MODE      sends each line with the library's settings, and prints `KEY stored OFFSET`
+                                           or `KEY failed ERROR`. MODE is `default`, or `idempotent` to switch that on
 
 They end with their input. Producers are idempotent if the library can be, and exit with 1 if a message fails.
 Consumers begin at the start, commit their offsets, and have sessions of `SESSION_SECONDS`.
@@ -187,6 +189,14 @@ def producer(name: str, target: Target, topic: str, codec: str = "none") -> Iter
     command = ([*program(), "produce", target.brokers, topic, codec] if program
                else target.kcat("-P", "-E", "-t", topic, "-K:", "-z", codec, "-Xenable.idempotence=true"))
     with contextlib.closing(Program(name, command, target)) as running:
+        yield running
+
+
+@contextlib.contextmanager
+def reporter(name: str, target: Target, topic: str, mode: str) -> Iterator[Program]:
+    program = CLIENTS[name].program
+    assert program, "kcat reports nothing"
+    with contextlib.closing(Program(name, [*program(), "report", target.brokers, topic, mode], target)) as running:
         yield running
 
 

@@ -21,7 +21,7 @@ from tests.streams.test_kills import fed, finish_and_audit
 from tests.streams.wire import EARLIEST, batch, coordinator, create_topic, leader, leaders
 
 CLIENT = "confluent-kafka"
-POLICY_VIOLATION = 44
+KAFKA_STORAGE_ERROR = 56
 MESSAGE_BYTES = 64 * KIB
 # More than the 32 MiB of log that a group keeps for followers, so that one that lacks it needs a snapshot.
 GAP_BYTES = 72 * MIB
@@ -253,7 +253,7 @@ def fill_the_followers(run: Run) -> None:
             expect("messages-refused" in findings(cluster), "there is no finding")
 
         eventually(stays_refused)
-        expect(set(codes) == {0, POLICY_VIOLATION}, f"producing has the error codes {codes}")
+        expect(set(codes) == {0, KAFKA_STORAGE_ERROR}, f"producing has the error codes {codes}")
         with leader(brokers, "bulk") as connection:
             expect(connection.offset("bulk") == codes[0], "not exactly the acknowledged messages are written")
             expect(connection.fetch("bulk", 0)[1] != [], "consumers are refused")

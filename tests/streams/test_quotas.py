@@ -15,7 +15,7 @@ from tests.streams.test_rights import ANN, add_user, expect_audited, target
 from tests.streams.test_topics import only_result
 
 QUOTA_BYTES = 100 * KIB
-POLICY_VIOLATION = 44
+KAFKA_STORAGE_ERROR = 56
 LATEST = -1
 
 
@@ -62,10 +62,10 @@ def other_writes_are_refused(cluster: Cluster) -> None:
         expect("has reached its quota" in ended.stderr, f"the commit ends with {ended}")
 
     eventually(commit_is_refused)
-    producer = library("confluent_kafka").Producer({**settings(cluster), "transactional.id": "shop"})
+    producer = library("confluent_kafka").Producer({**settings(cluster), "transactional.id": "shop", "retries": 1})
     producer.init_transactions(TIMEOUT_SECONDS)
     producer.begin_transaction()
-    assert send(producer, 0) == POLICY_VIOLATION
+    assert send(producer, 0) == KAFKA_STORAGE_ERROR
     producer.abort_transaction(TIMEOUT_SECONDS)
 
 
@@ -104,8 +104,8 @@ def test_quota_of_a_topic(run: Run) -> None:
         admin = library("confluent_kafka.admin").AdminClient(settings(cluster))
         owner_cannot_lift_it(cluster, admin)
 
-        producer = kafka.Producer(settings(cluster))
-        await_result(producer, POLICY_VIOLATION)
+        producer = kafka.Producer({**settings(cluster), "retries": 0})
+        await_result(producer, KAFKA_STORAGE_ERROR)
         [full] = cluster.read("topic", "list")
         assert full["bytes"] >= full["quota_bytes"] == QUOTA_BYTES
         other_writes_are_refused(cluster)
@@ -121,7 +121,7 @@ def test_quota_of_a_topic(run: Run) -> None:
         for deletion in admin.delete_records(ends).values():
             deletion.result(TIMEOUT_SECONDS)
         wait_for("space after the deletion", lambda: send(producer, 0) == 0)
-        await_result(producer, POLICY_VIOLATION)
+        await_result(producer, KAFKA_STORAGE_ERROR)
         assert cluster.read("topic", "quota", "orders", "0")["quota_bytes"] is None
         await_result(producer, 0)
         cluster.run("topic", "delete", "orders", user=ANN)

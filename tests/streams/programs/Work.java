@@ -25,6 +25,7 @@ public class Work {
         var settings = connection(words[1]);
         switch (words[0]) {
             case "produce" -> produce(settings, words[2], words[3]);
+            case "report" -> report(settings, words[2]);
             case "consume" -> consume(settings, words[2], words[3], (consumer, it) ->
                 System.out.println(it.partition() + " " + it.offset() + " " + it.key() + ":" + it.value()));
             case "copy" -> copy(settings, words[2], words[3]);
@@ -50,6 +51,17 @@ public class Work {
                 .formatted(module, System.getenv("KAFKA_USER"), System.getenv("KAFKA_PASSWORD")));
         }
         return settings;
+    }
+
+    /** The default producer is idempotent. */
+    static void report(Map<String, Object> settings, String topic) throws Exception {
+        try (var producer = new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer())) {
+            for (String line; (line = INPUT.readLine()) != null;) {
+                String[] parts = line.split(":", 2);
+                producer.send(new ProducerRecord<>(topic, parts[0], parts[1]), (sent, error) ->
+                    System.out.println(parts[0] + (error == null ? " stored " + sent.offset() : " failed " + error)));
+            }
+        }
     }
 
     static void produce(Map<String, Object> settings, String topic, String codec) throws Exception {

@@ -57,6 +57,19 @@ async function kafkajs() {
   const sasl = mechanism && { mechanism: mechanism.toLowerCase(), username, password };
   const logCreator = () => (entry) => console.error(JSON.stringify(entry.log));
   const kafka = new Kafka({ brokers, ssl: tls, sasl, logCreator });
+  if (action === "report") {
+    const producer = kafka.producer(argument === "idempotent" ? { idempotent: true } : {});
+    await producer.connect();
+    for await (const line of createInterface({ input: process.stdin })) {
+      const [key, value] = line.split(":");
+      const outcome = await producer.send({ topic, messages: [{ key, value }] }).then(
+        ([sent]) => `stored ${sent.baseOffset}`,
+        (error) => `failed ${error.message}`,
+      );
+      console.log(`${key} ${outcome}`);
+    }
+    return;
+  }
   if (action === "produce") {
     const producer = kafka.producer({ idempotent: true });
     const compression = { none: CompressionTypes.None, gzip: CompressionTypes.GZIP }[argument];

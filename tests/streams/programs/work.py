@@ -1,6 +1,7 @@
 """Produces, consumes or copies with one of three libraries. `../clients.py` describes the command line."""
 
 import asyncio
+import functools
 import os
 import ssl
 import sys
@@ -25,6 +26,10 @@ def fail(error: object) -> NoReturn:
     os._exit(1)
 
 
+def report(key: bytes, offset: int | None, error: object = None) -> None:
+    say(f"{key.decode()} failed {error!r}" if error else f"{key.decode()} stored {offset}")
+
+
 def messages() -> Iterator[list[bytes]]:
     return (line.rstrip(b"\n").split(b":", 1) for line in sys.stdin.buffer)
 
@@ -46,6 +51,17 @@ def confluent() -> None:
     given = {"bootstrap.servers": BROKERS, "security.protocol": PROTOCOL, "ssl.ca.location": CA,
              "sasl.mechanism": MECHANISM, "sasl.username": USER, "sasl.password": PASSWORD}
     settings = {name: value for name, value in given.items() if value}
+    if ACTION == "report":
+        producer = Producer(settings | ({"enable.idempotence": "true"} if ARGUMENT == "idempotent" else {}))
+
+        def poll() -> None:
+            while True:
+                producer.poll(0.1)
+
+        threading.Thread(target=poll, daemon=True).start()
+        for key, value in messages():
+            producer.produce(TOPIC, value, key, on_delivery=lambda error, it: report(it.key(), it.offset(), error))
+        return
     if ACTION == "produce":
         producer = Producer({**settings, "enable.idempotence": True, "compression.type": ARGUMENT})
         for key, value in messages():
@@ -85,6 +101,8 @@ def python_settings(produces: bool = False) -> dict[str, Any]:
         "ssl_context": CA and ssl.create_default_context(cafile=CA)}
     if produces and COPIES:
         given |= {"transactional_id": ARGUMENT}
+    elif ACTION == "report":
+        given |= {"enable_idempotence": ARGUMENT == "idempotent" or None}
     elif produces:
         given |= {"enable_idempotence": True, "compression_type": None if ARGUMENT == "none" else ARGUMENT}
     else:
@@ -105,6 +123,13 @@ def printed(polled: dict[Any, list[Any]]) -> list[tuple[Any, Any]]:
 def kafka_python() -> None:
     from kafka import KafkaConsumer, KafkaProducer, OffsetAndMetadata
 
+    if ACTION == "report":
+        producer = KafkaProducer(**python_settings())
+        for key, value in messages():
+            sent = producer.send(TOPIC, value, key)
+            sent.add_callback(lambda it, key=key: report(key, it.offset))
+            sent.add_errback(lambda error, key=key: report(key, None, error))
+        return
     if ACTION == "produce":
         producer = KafkaProducer(**python_settings(produces=True))
         for key, value in messages():
@@ -132,7 +157,7 @@ def kafka_python() -> None:
 async def aiokafka() -> None:
     from aiokafka import AIOKafkaConsumer, AIOKafkaProducer
 
-    if ACTION != "produce":
+    if ACTION in ("consume", "copy"):
         async with (AIOKafkaProducer(**python_settings(produces=True)) if COPIES else nullcontext() as producer,
                     AIOKafkaConsumer(TOPIC, **python_settings()) as consumer):
             ended = end_of_input()
@@ -151,7 +176,17 @@ async def aiokafka() -> None:
         async for line in lines:
             key, value = line.rstrip(b"\n").split(b":", 1)
             sent = await producer.send(TOPIC, value, key)
-            sent.add_done_callback(lambda it, key=key: fail(it.exception()) if it.exception() else say(key.decode()))
+            sent.add_done_callback(functools.partial(announce, key))
+
+
+def announce(key: bytes, sent: "asyncio.Future[Any]") -> None:
+    error = sent.exception()
+    if ACTION == "report":
+        report(key, None if error else sent.result().offset, error)
+    elif error:
+        fail(error)
+    else:
+        say(key.decode())
 
 
 if LIBRARY == "aiokafka":

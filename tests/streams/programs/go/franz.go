@@ -44,6 +44,15 @@ func franzProduce(codec string) {
 	check(client.Flush(context.Background()))
 }
 
+// The default producer is idempotent.
+func franzReport(string) {
+	client := franzClient()
+	for key, value := range messages {
+		client.Produce(context.Background(), &kgo.Record{Topic: topic, Key: key, Value: value},
+			func(it *kgo.Record, err error) { printOutcome(key, it.Offset, err) })
+	}
+}
+
 func franzConsume(group string) {
 	client := franzClient(kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.SessionTimeout(sessionTimeout),
 		kgo.HeartbeatInterval(heartbeatInterval))

@@ -62,6 +62,22 @@ func saramaProduce(codec string) {
 	}
 }
 
+func saramaReport(mode string) {
+	settings := saramaSettings()
+	settings.Producer.Return.Successes = true
+	if mode == "idempotent" {
+		settings.Producer.Idempotent, settings.Net.MaxOpenRequests = true, 1
+		settings.Producer.RequiredAcks = sarama.WaitForAll
+	}
+	producer := must(sarama.NewSyncProducer(brokers, settings))
+	for key, value := range messages {
+		_, offset, err := producer.SendMessage(&sarama.ProducerMessage{
+			Topic: topic, Key: sarama.ByteEncoder(key), Value: sarama.ByteEncoder(value),
+		})
+		printOutcome(key, offset, err)
+	}
+}
+
 type saramaHandler func(sarama.ConsumerGroupSession, *sarama.ConsumerMessage)
 
 func (saramaHandler) Setup(sarama.ConsumerGroupSession) error   { return nil }

@@ -223,6 +223,12 @@ impl Reader {
             .collect()
     }
 
+    /// What a partition knows of one producer.
+    pub fn producer(&self, id: PartitionId, producer_id: i64) -> Result<Option<Producer>, Fatal> {
+        let record = self.view().get(&self.layout().producer(id, producer_id))?;
+        record.map(decode_producer).transpose()
+    }
+
     /// The producers of a partition with their ids: all that have an open transaction, and up to `others_max` others.
     pub fn producers(
         &self,

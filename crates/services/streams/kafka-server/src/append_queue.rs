@@ -4,7 +4,7 @@
 //! once could overtake each other: large ones wait for their turn, and any may wait for rights or a leader.
 
 use crate::Streams;
-use crate::errors::of_partition;
+use crate::errors::{for_producers, of_partition};
 use crate::limits::{APPEND_BYTES_MAX, APPEND_OVERHEAD_BYTES, FAILED_PARTITIONS_MAX};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -49,6 +49,8 @@ pub(crate) struct AppendQueues {
     queues: HashMap<GroupId, mpsc::UnboundedSender<Item>>,
     /// The partitions whose last batch was refused before it was queued.
     pub(crate) refused: FailedPartitions,
+    /// Those of them that had no space for it.
+    pub(crate) lacked_space: FailedPartitions,
 }
 
 #[derive(Default)]
@@ -156,7 +158,7 @@ fn failure_of(queued: &Queued, failure: &Failure) -> Error {
         // It shared the append with a batch for another topic.
         return of_partition(&Failure::Refused(Refused::OldRights));
     }
-    of_partition(failure)
+    for_producers(of_partition(failure))
 }
 
 fn refusal(refusal: AppendRefusal, queued: &Queued, follows_failure: bool) -> Error {

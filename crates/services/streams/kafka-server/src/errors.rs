@@ -66,6 +66,15 @@ pub(crate) fn no_space() -> Error {
     Error::new(ErrorCode::POLICY_VIOLATION, text)
 }
 
+/// Makes a lack of space an error that producers retry, the one of a full disk in Kafka. After a final error, the idempotent producers
+/// of kafka-python and aiokafka refuse all further messages.
+pub(crate) fn for_producers(error: Error) -> Error {
+    match error.code {
+        ErrorCode::POLICY_VIOLATION => Error { code: ErrorCode::KAFKA_STORAGE_ERROR, ..error },
+        _ => error,
+    }
+}
+
 /// The code and the text of a response.
 pub(crate) fn fields<T>(result: &Result<T, Error>) -> (ErrorCode, Option<String>) {
     result

@@ -1,13 +1,16 @@
 //! Produce and `InitProducerId`.
 
+mod retries;
+
 use crate::append_queue::{AppendQueues, Appended, Queued};
-use crate::errors::{fields, no_space};
+use crate::errors::{fields, for_producers, no_space};
 use crate::limits::RECORD_ERRORS_MAX;
 use crate::transactions::{self, Admission};
 use crate::{Call, refusals};
 use bytes::Bytes;
 use std::sync::Arc;
 use synod_auth::TopicUse;
+use synod_consensus::GroupId;
 use synod_frontend::Outcome;
 use synod_kafka_rules::topics::Topic;
 use synod_kafka_rules::transactions::Holder;
@@ -18,7 +21,7 @@ use synod_kafka_wire::produce::{
     BatchIndexAndErrorMessage, PartitionProduceData, PartitionProduceResponse, ProduceRequest,
     ProduceResponse, TopicProduceResponse,
 };
-use synod_partitions::Batch;
+use synod_partitions::{Batch, PartitionId};
 use tokio::sync::oneshot;
 
 /// The first version whose clients may use zstd.
@@ -58,17 +61,26 @@ pub(crate) async fn begin(
         for partition in data.partition_data {
             let index = partition.index;
             let id = topic.as_ref().ok().and_then(|it| Some(it.partition(index)?.0));
-            let sequence =
-                partition.records.clone().and_then(|it| Batch::stored(it).ok()?.sequence());
+            let unchecked = partition.records.clone().and_then(|it| Batch::stored(it).ok());
+            let sequence = unchecked.as_ref().and_then(Batch::sequence);
             let resumes = id.zip(sequence).is_some_and(|(id, it)| call.streams.may_resume(id, it));
             let mut queued =
                 queue(call, &topic, partition, resumes, (queues, &mut admission)).await;
+            if let (Err(refusal), Some(batch)) = (&queued, &unchecked)
+                && retries::is_limit(refusal.error.code)
+                && let Some(appended) = retries::first_attempt(call, &topic, index, batch).await
+            {
+                queued = already(appended);
+            }
             if let Err(refusal) = &mut queued {
                 refusal.records.truncate(record_errors_left);
                 record_errors_left -= refusal.records.len();
             }
-            if let (Err(_), Some(id)) = (&queued, id) {
+            if let (Err(refusal), Some(id)) = (&queued, id) {
                 queues.refused.add(id, sequence);
+                if refusal.error.code == ErrorCode::KAFKA_STORAGE_ERROR {
+                    queues.lacked_space.add(id, sequence);
+                }
             }
             begun.push((index, queued));
         }
@@ -87,6 +99,35 @@ pub(crate) async fn begin(
         refusals::log_produce(&call, &response);
         response
     }
+}
+
+/// A batch that need not be queued.
+fn already(appended: Appended) -> Begun {
+    let (sender, receiver) = oneshot::channel();
+    _ = sender.send(appended);
+    Ok((receiver, None))
+}
+
+/// Refuses a batch for which there is no space. It also refuses those that were in flight behind it, even if there is space again:
+/// they would get `OUT_OF_ORDER_SEQUENCE_NUMBER`, and kafka-python then fails all of them.
+async fn check_space(
+    call: &Call,
+    topic: &Topic,
+    (partition, group): (PartitionId, GroupId),
+    batch: &Batch,
+    queues: &mut AppendQueues,
+) -> Result<(), Error> {
+    let follows_refusal = queues.lacked_space.has_earlier(partition, batch);
+    queues.lacked_space.take(partition);
+    if !call.access.has_space_for_appends(group) {
+        return Err(for_producers(no_space()));
+    }
+    call.streams.check_quota(topic).await.map_err(for_producers)?;
+    if follows_refusal {
+        let text = "there was no space for the producer's previous batch: retry both in order";
+        return Err(Error::new(ErrorCode::KAFKA_STORAGE_ERROR, text));
+    }
+    Ok(())
 }
 
 async fn accept(call: &Call, topic: &Arc<Topic>, bytes: Bytes) -> Result<Batch, Refusal> {
@@ -129,10 +170,7 @@ async fn queue(
         let text = "zstd needs version 7 of Produce";
         return Err(Error::new(ErrorCode::UNSUPPORTED_COMPRESSION_TYPE, text).into());
     }
-    if !call.access.has_space_for_appends(group) {
-        return Err(no_space().into());
-    }
-    call.streams.check_quota(&topic).await?;
+    check_space(call, &topic, (partition, group), &batch, queues).await?;
     let transaction = admission.admit(call, partition, &batch).await?;
     if topic.settings.retention_bytes().is_some() {
         call.streams.0.growth.add(batch.bytes().len());
@@ -187,7 +225,7 @@ pub(crate) fn outcome(response: &ProduceResponse) -> Outcome {
     match first_error(response) {
         None => Outcome::Done,
         Some(ErrorCode::REQUEST_TIMED_OUT) => Outcome::Unknown,
-        Some(ErrorCode::POLICY_VIOLATION | ErrorCode::NOT_ENOUGH_REPLICAS) => Outcome::Failed,
+        Some(ErrorCode::KAFKA_STORAGE_ERROR | ErrorCode::NOT_ENOUGH_REPLICAS) => Outcome::Failed,
         Some(_) => Outcome::Refused,
     }
 }
