@@ -21,6 +21,8 @@ BLOCK = "<PublicAccessBlockConfiguration>{}</PublicAccessBlockConfiguration>".fo
 
 
 def prepare(world: World) -> None:
+    # An upload stays open over steps that pass days.
+    eventually(lambda: world.cluster.run("config", "set", "files-upload-expiry-days", "never"))
     world.bucket(WITNESS).create().set("lifecycle", rule("", "<Expiration><Days>1</Days></Expiration>"))
     eventually(lambda: world.cluster.run("topic", "create", FEED, f"--follow=s3://{FEED}/", "--snapshot",
                                          "--config=cleanup.policy=compact"))
