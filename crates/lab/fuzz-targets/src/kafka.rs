@@ -13,8 +13,13 @@ use synod_kafka_wire::{
 pub(crate) const REQUESTS: Target = Target {
     name: "kafka_requests",
     run: |input| {
-        let Ok((mut header, request)) = decode_request(Bytes::copy_from_slice(input)) else {
-            return false;
+        let (mut header, request) = match decode_request(Bytes::copy_from_slice(input)) {
+            Ok(decoded) => decoded,
+            Err(bad) => {
+                // The response to an unsupported call reads the request, to repeat parts of it.
+                _ = bad.response();
+                return false;
+            }
         };
         // Replacing invalid UTF-8 may have made it too long.
         header.client_id = None;

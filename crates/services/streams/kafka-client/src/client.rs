@@ -5,6 +5,10 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use synod_kafka_wire::ErrorCode;
+use synod_kafka_wire::alter_partition_reassignments::{
+    AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, ReassignablePartition,
+    ReassignableTopic,
+};
 use synod_kafka_wire::create_topics::{CreatableTopic, CreateTopicsRequest, CreateTopicsResponse};
 use synod_kafka_wire::delete_topics::{DeleteTopicsRequest, DeleteTopicsResponse};
 use synod_kafka_wire::describe_configs::{
@@ -354,6 +358,39 @@ impl Client {
             self.any_broker().await?.call(request).await?;
         let result = response.responses.first().ok_or_else(Error::incomplete)?;
         Error::check(result.error_code, result.error_message.as_deref())
+    }
+
+    /// Names the brokers for the replicas of some partitions, by their indexes.
+    ///
+    /// # Errors
+    /// If no broker responds in time, or the broker refuses any of them.
+    pub async fn reassign(
+        &self,
+        topic: &str,
+        assignments: &BTreeMap<i32, Vec<i32>>,
+    ) -> Result<(), Error> {
+        retrying!(self, self.try_reassign(topic, assignments).await)
+    }
+
+    async fn try_reassign(
+        &self,
+        topic: &str,
+        assignments: &BTreeMap<i32, Vec<i32>>,
+    ) -> Result<(), Error> {
+        let partitions = assignments.iter().map(|(index, brokers)| ReassignablePartition {
+            partition_index: *index,
+            replicas: Some(brokers.clone()),
+        });
+        let topics =
+            vec![ReassignableTopic { name: topic.into(), partitions: partitions.collect() }];
+        let request = AlterPartitionReassignmentsRequest { topics, ..Default::default() };
+        let response: AlterPartitionReassignmentsResponse =
+            self.any_broker().await?.call(request).await?;
+        Error::check(response.error_code, response.error_message.as_deref())?;
+        let results = &response.responses.first().ok_or_else(Error::incomplete)?.partitions;
+        results
+            .iter()
+            .try_for_each(|result| Error::check(result.error_code, result.error_message.as_deref()))
     }
 
     async fn try_delete_topic(&self, name: &str) -> Result<(), Error> {

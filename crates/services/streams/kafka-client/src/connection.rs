@@ -80,6 +80,8 @@ impl Connection {
             ApiKey::FindCoordinator => (0, 3),
             ApiKey::OffsetFetch => (2, 7),
             ApiKey::DeleteTopics => (1, 5),
+            // Later versions have only the ids of topics.
+            ApiKey::Fetch => (4, 12),
             // Earlier versions of these lack what this client relies on.
             ApiKey::Produce => (3, *api.versions().end()),
             ApiKey::Metadata | ApiKey::CreateTopics => (4, *api.versions().end()),

@@ -181,7 +181,7 @@ impl Route {
             min_bytes: 1,
             max_bytes: MAX_RESPONSE_BYTES,
             isolation_level: READ_COMMITTED,
-            topics: vec![FetchTopic { topic: topic.into(), partitions }],
+            topics: vec![FetchTopic { topic: topic.into(), partitions, ..FetchTopic::default() }],
             ..FetchRequest::default()
         };
         let sender = self.sender.clone();

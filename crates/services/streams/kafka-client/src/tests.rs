@@ -123,7 +123,11 @@ impl Broker {
         let error_code = if let Fault::Refuse(code) = fault { code } else { ErrorCode::NONE };
         let data =
             PartitionData { error_code, records: Some(records.into()), ..Default::default() };
-        let topic = FetchableTopicResponse { topic: "t".into(), partitions: vec![data] };
+        let topic = FetchableTopicResponse {
+            topic: "t".into(),
+            partitions: vec![data],
+            ..Default::default()
+        };
         FetchResponse { responses: vec![topic], ..Default::default() }
     }
 }

@@ -17,6 +17,7 @@
 mod assignors;
 mod coordinator;
 mod group;
+mod growth;
 mod heartbeat;
 mod join;
 pub(crate) mod keys;

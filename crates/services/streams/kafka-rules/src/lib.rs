@@ -22,6 +22,7 @@ pub mod groups;
 pub mod limits;
 pub mod producers;
 pub mod readable;
+pub mod replicas;
 pub mod retention;
 pub mod sasl;
 mod service;

@@ -4,6 +4,7 @@ use crate::Error;
 use crate::deletions::Deletion;
 use crate::feed::Feed;
 use crate::limits::{FEEDS_MAX, PARTITIONS_MAX, TOPIC_NAME_BYTES_MAX};
+use crate::replicas::Replicas;
 use crate::service_keys::{RECORD_VERSION, counted, decode, delete, get, list, put, version};
 use crate::settings::Settings;
 use bytes::Bytes;
@@ -51,6 +52,8 @@ pub struct Topic {
     pub feed: Option<Feed>,
     /// The size from which it refuses messages. Only administrators change it.
     pub quota_bytes: Option<u64>,
+    /// The replicas that clients have asked for. They are only reported.
+    pub replicas: Replicas,
 }
 
 impl Topic {
@@ -151,6 +154,7 @@ impl Topic {
         if let Some(quota_bytes) = self.quota_bytes {
             settings.insert(QUOTA_SETTING.to_owned(), quota_bytes.to_string());
         }
+        self.replicas.write(&mut settings);
         out.varint(settings.len() as u64);
         settings.iter().for_each(|(name, value)| _ = out.string(name).string(value));
         if let Some(created_ms) = self.created_ms {
@@ -175,6 +179,7 @@ impl Topic {
             created_ms: None,
             feed: None,
             quota_bytes: None,
+            replicas: Replicas::default(),
         };
         for _ in 0..input.count("partitions")? {
             topic.partitions.push(GroupId(input.varint()?));
@@ -186,6 +191,7 @@ impl Topic {
             let quota_bytes = text.parse().map_err(|_| DecodeError::Invalid("a topic's quota"))?;
             topic.quota_bytes = Some(quota_bytes);
         }
+        topic.replicas = Replicas::take(&mut topic.settings.0)?;
         topic.created_ms = (input.remaining() > 0).then(|| input.signed()).transpose()?;
         topic.feed = (input.remaining() > 0).then(|| Feed::read(input)).transpose()?;
         Ok(topic)
@@ -199,6 +205,7 @@ pub struct Topics {
     by_name: BTreeMap<Arc<str>, Arc<Topic>>,
     by_id: BTreeMap<TopicId, Arc<Topic>>,
     created_at: BTreeMap<TopicId, Revision>,
+    changed_at: BTreeMap<TopicId, Revision>,
 }
 
 impl Topics {
@@ -230,6 +237,7 @@ impl Topics {
         if let Some(before) = topics.by_name.remove(&*name) {
             topics.by_id.remove(&before.id);
             topics.created_at.remove(&before.id);
+            topics.changed_at.remove(&before.id);
         }
         get(state, counter.value.clone())?.iter().try_for_each(|found| topics.insert(found))?;
         Ok(Some(topics))
@@ -239,6 +247,7 @@ impl Topics {
         let topic = Arc::new(Topic::decode(found)?);
         self.by_name.insert(topic.name.as_str().into(), Arc::clone(&topic));
         self.created_at.insert(topic.id, found.create_revision);
+        self.changed_at.insert(topic.id, found.mod_revision);
         self.by_id.insert(topic.id, topic);
         Ok(())
     }
@@ -264,6 +273,11 @@ impl Topics {
     /// The revision of the service group that created the topic with this id.
     pub(crate) fn created_at(&self, id: TopicId) -> Option<Revision> {
         self.created_at.get(&id).copied()
+    }
+
+    /// The revision of the service group that last changed the topic with this id.
+    pub(crate) fn changed_at(&self, id: TopicId) -> Option<Revision> {
+        self.changed_at.get(&id).copied()
     }
 
     /// All of them, by name.
@@ -362,6 +376,7 @@ impl Topics {
                 created_ms: None,
                 feed: None,
                 quota_bytes: None,
+                replicas: Replicas::default(),
             },
             partitions,
             groups,

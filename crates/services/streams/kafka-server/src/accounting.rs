@@ -19,7 +19,6 @@ pub(crate) fn asked(entry: &mut Entry, request: &Request) {
             }
             None
         }
-        Request::Fetch(it) => it.topics.first().map(|it| topic(&it.topic)),
         Request::ListOffsets(it) => it.topics.first().map(|it| topic(&it.name)),
         Request::DescribeProducers(it) => it.topics.first().map(|it| topic(&it.name)),
         Request::Metadata(it) => {
@@ -53,10 +52,18 @@ pub(crate) fn answered(
         Response::Produce(response) => {
             let outcomes = response.responses.iter().flat_map(|it| &it.partition_responses);
             for (part, outcome) in entry.parts.iter_mut().zip(outcomes) {
-                part.error = error_of(outcome.error_code);
+                part.error = match outcome.error_code {
+                    // For a producer, it means a quota or a full disk.
+                    code @ ErrorCode::KAFKA_STORAGE_ERROR => Some(Cause::Limit.named(code.name())),
+                    code => error_of(code),
+                };
             }
         }
         Response::Fetch(response) => {
+            // The request may have only ids.
+            if let Some(first) = response.responses.iter().find(|of| !of.topic.is_empty()) {
+                entry.whole.object = Object::topic(&first.topic, None);
+            }
             for of in &response.responses {
                 let is_idle = |code: ErrorCode, bytes| code.is_ok() && bytes == 0;
                 let busy = of
@@ -96,7 +103,7 @@ fn error_of(code: ErrorCode) -> Option<RequestError> {
         | ErrorCode::CLUSTER_AUTHORIZATION_FAILED
         | ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED => Cause::Denied,
         ErrorCode::MESSAGE_TOO_LARGE | ErrorCode::OFFSET_METADATA_TOO_LARGE => Cause::TooLarge,
-        ErrorCode::UNKNOWN_TOPIC_OR_PARTITION => Cause::Missing,
+        ErrorCode::UNKNOWN_TOPIC_OR_PARTITION | ErrorCode::UNKNOWN_TOPIC_ID => Cause::Missing,
         ErrorCode::POLICY_VIOLATION | ErrorCode::GROUP_MAX_SIZE_REACHED => Cause::Limit,
         ErrorCode::PRODUCER_FENCED
         | ErrorCode::INVALID_PRODUCER_EPOCH

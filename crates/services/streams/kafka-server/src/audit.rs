@@ -5,6 +5,7 @@ use crate::Call;
 use crate::admin::TOPIC;
 use crate::groups::GROUP_RESOURCE;
 use synod_access::AuditResult;
+use synod_kafka_wire::alter_partition_reassignments::ReassignableTopicResponse;
 use synod_kafka_wire::{ErrorCode, Request, Response};
 
 /// Whether a request asks for a change, and not only whether one is possible.
@@ -15,6 +16,7 @@ pub(crate) fn is_change(request: &Request) -> bool {
         Request::AlterConfigs(request) => !request.validate_only,
         Request::IncrementalAlterConfigs(request) => !request.validate_only,
         Request::DeleteTopics(_)
+        | Request::AlterPartitionReassignments(_)
         | Request::DeleteRecords(_)
         | Request::DeleteGroups(_)
         | Request::OffsetDelete(_) => true,
@@ -85,6 +87,15 @@ fn outcomes(group: &str, response: &Response) -> Vec<(String, ErrorCode)> {
                 (topic(&it.name), of_partitions(it.partitions.iter().map(|it| it.error_code)))
             })
             .collect(),
+        Response::AlterPartitionReassignments(response) => {
+            let outcome = |of: &ReassignableTopicResponse| {
+                (
+                    topic(&of.name),
+                    of_partitions(of.partitions.iter().map(|partition| partition.error_code)),
+                )
+            };
+            response.responses.iter().map(outcome).collect()
+        }
         Response::DeleteGroups(it) => {
             it.results.iter().map(|it| (consumer_group(&it.group_id), it.error_code)).collect()
         }

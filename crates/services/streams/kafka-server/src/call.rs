@@ -14,7 +14,7 @@ use synod_kafka_rules::topics::{Topic, unknown_topic};
 use synod_kafka_wire::{ErrorCode, RequestHeader};
 use synod_memory::Pool;
 use synod_mvcc::Revision;
-use synod_partitions::PartitionId;
+use synod_partitions::{PartitionId, TopicId};
 
 /// Who asks, and in which version.
 #[derive(Clone)]
@@ -89,6 +89,27 @@ impl Call {
         let current = self.streams.current_topics().await;
         *is_current = current.is_ok();
         current.map_err(|_| not_leader())?.existing(name).cloned()
+    }
+
+    /// Like [`Call::topic`], for a request that has only the id. A new topic with the same name has another one.
+    pub(crate) async fn topic_with_id(
+        &self,
+        id: TopicId,
+        needed: TopicUse,
+        is_current: &mut bool,
+    ) -> Result<Arc<Topic>, Error> {
+        let mut topics = self.streams.topics().map_err(|_| not_leader())?;
+        if topics.by_id(id).is_none() && !*is_current {
+            topics = self.streams.current_topics().await.map_err(|_| not_leader())?;
+            *is_current = true;
+        }
+        let topic = topics
+            .by_id(id)
+            .ok_or_else(|| Error::new(ErrorCode::UNKNOWN_TOPIC_ID, "no topic has this id"))?;
+        if !self.access.allows(&Need::topic(&topic.name, needed)) {
+            Self::require(&self.access, &topic.name, needed).await?;
+        }
+        Ok(Arc::clone(topic))
     }
 
     /// A partition that this node serves, and its group.

@@ -12,7 +12,7 @@ use crate::limits::{BUFFER_BYTES, CLOSED_GRACE, FRAME_TIMEOUT, REQUESTS_IN_FLIGH
 use crate::login::Login;
 use crate::throttling::{Heartbeats, ThrottledRequest, is_about_membership};
 use crate::transactions::Channel;
-use crate::{Call, Streams, accounting, audit, produce};
+use crate::{Call, Streams, accounting, audit, produce, versions};
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::{BoxFuture, ready};
@@ -27,8 +27,9 @@ use synod_frontend::{
     Accepted, Frontend, Outcome, Peer, ProtocolCounters, RequestId, RunningRequest,
 };
 use synod_kafka_rules::brokers::Listener;
-use synod_kafka_wire::api_versions::ApiVersionsResponse;
-use synod_kafka_wire::{Request, RequestHeader, Response, decode_request, encode_response};
+use synod_kafka_wire::{
+    Problem, Request, RequestHeader, Response, decode_request, encode_response,
+};
 use synod_memory::Pool;
 use synod_mvcc::Revision;
 use synod_tls::Stream;
@@ -180,6 +181,14 @@ impl Connection {
             Ok(decoded) => decoded,
             Err(bad) => {
                 self.client_id = bad.client_id.clone().or(self.client_id.take());
+                if let Problem::Unsupported(request) = &bad.problem {
+                    versions::note_unsupported(
+                        &self.port,
+                        self.peer.address,
+                        self.client_id.as_deref(),
+                        request,
+                    );
+                }
                 let response = bad.response().ok_or_else(|| invalid(bad.to_string()))?;
                 return Ok(ready(Ok(response)).boxed());
             }
@@ -283,7 +292,7 @@ impl Connection {
                 if request.client_software_name == "kafka-python" {
                     self.first_join_delay = KAFKA_PYTHON_JOIN_DELAY;
                 }
-                ApiVersionsResponse::offered().into()
+                versions::offered(&self.port.streams).into()
             }
             Request::SaslHandshake(request) => {
                 self.login.handshake(header.version, &request.mechanism).into()

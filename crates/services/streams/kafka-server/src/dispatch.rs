@@ -83,6 +83,10 @@ pub(crate) async fn dispatch(call: &Call, request: Request) -> io::Result<Respon
         Request::CreateTopics(request) => admin::create_topics(call, request).await.into(),
         Request::DeleteTopics(request) => admin::delete_topics(call, request).await.into(),
         Request::CreatePartitions(request) => admin::create_partitions(call, request).await.into(),
+        Request::AlterPartitionReassignments(request) => {
+            admin::alter_reassignments(call, request).await.into()
+        }
+        Request::ListPartitionReassignments(_) => admin::list_reassignments().into(),
         Request::DeleteRecords(request) => admin::delete_records(call, request).await.into(),
         Request::DescribeConfigs(request) => admin::describe_configs(call, request).await.into(),
         Request::AlterConfigs(request) => admin::replace_configs(call, request).await.into(),

@@ -2,6 +2,7 @@
 
 use crate::Call;
 use crate::limits::{APPEND_BYTES_MAX, CROWDED_FETCH_BYTES_MAX, FETCH_BYTES_MAX, FETCH_WAIT_MAX};
+use crate::metadata::current_topics;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,12 +16,15 @@ use synod_kafka_wire::fetch::{
 };
 use synod_memory::Reservation;
 use synod_mvcc::{DatedBatch, Fatal, Reader};
-use synod_partitions::{Partition, PartitionId};
+use synod_partitions::{Partition, PartitionId, TopicId};
 use tokio::time::{Instant, timeout_at};
 use tracing::{error, info};
 
 /// The first version whose clients can read zstd.
 const ZSTD_FROM: i16 = 10;
+
+/// The first version that names topics by their ids.
+const TOPIC_IDS_FROM: i16 = 13;
 
 /// The isolation level of consumers that wait for open transactions, and skip aborted ones.
 pub(crate) const READ_COMMITTED: i8 = 1;
@@ -64,7 +68,7 @@ struct Attempt {
     reads_zstd: bool,
 }
 
-pub(crate) async fn fetch(call: &Call, request: FetchRequest) -> FetchResponse {
+pub(crate) async fn fetch(call: &Call, mut request: FetchRequest) -> FetchResponse {
     // Sessions are declined with the id 0, so clients name all partitions each time.
     if request.session_id != 0 && request.session_epoch > 0 {
         return FetchResponse {
@@ -74,7 +78,7 @@ pub(crate) async fn fetch(call: &Call, request: FetchRequest) -> FetchResponse {
     }
     let wait =
         Duration::from_millis(request.max_wait_ms.try_into().unwrap_or(0)).min(FETCH_WAIT_MAX);
-    let (deadline, wanted) = (Instant::now() + wait, resolve(call, &request).await);
+    let (deadline, wanted) = (Instant::now() + wait, resolve(call, &mut request).await);
     let bytes_max = size(request.max_bytes).min(FETCH_BYTES_MAX);
     call.streams
         .finish_commits(&Vec::from_iter(wanted.iter().filter_map(|it| it.place.ok())))
@@ -82,7 +86,7 @@ pub(crate) async fn fetch(call: &Call, request: FetchRequest) -> FetchResponse {
     let places = wanted.iter().filter_map(|wanted| wanted.place.ok());
     let waiter = call.streams.0.wakeups.waiter(&call.streams.0.meta, places);
     let mut is_woken = false;
-    let fetched = loop {
+    let mut fetched = loop {
         let fetched = read_confirmed(call, &wanted, bytes_max, is_woken).await;
         let bytes = fetched.memory.bytes();
         let has_error = fetched.partitions.iter().any(|it| !it.error_code.is_ok());
@@ -93,17 +97,52 @@ pub(crate) async fn fetch(call: &Call, request: FetchRequest) -> FetchResponse {
         }
         is_woken = bytes == 0;
     };
+    if call.header.version >= TOPIC_IDS_FROM {
+        refuse_deleted_topics(call, &wanted, &mut fetched.partitions).await;
+    }
     respond(call, request, &wanted, fetched.partitions).await
+}
+
+/// A topic that was deleted during the request has empty partitions. "Out of range" would make the consumer look for offsets by the
+/// topic's name, which may be another topic's by now.
+async fn refuse_deleted_topics(call: &Call, wanted: &[Wanted], partitions: &mut [PartitionData]) {
+    let is_outside =
+        |partition: &PartitionData| partition.error_code == ErrorCode::OFFSET_OUT_OF_RANGE;
+    if !partitions.iter().any(is_outside) {
+        return;
+    }
+    // The partitions of known topics work without the service group.
+    let topics = current_topics(call).await.or_else(|| call.streams.topics().ok());
+    let Some(topics) = topics else { return };
+    for (wanted, partition) in wanted.iter().zip(partitions) {
+        if wanted.place.is_ok_and(|(id, _)| topics.by_id(id.topic).is_none()) {
+            *partition = failed(wanted, ErrorCode::UNKNOWN_TOPIC_ID);
+        }
+    }
 }
 
 fn size(bytes: i32) -> usize {
     bytes.try_into().unwrap_or(0)
 }
 
-async fn resolve(call: &Call, request: &FetchRequest) -> Arc<[Wanted]> {
+/// Also gives the request the names that it lacks, for the rights, the log and the accounting.
+async fn resolve(call: &Call, request: &mut FetchRequest) -> Arc<[Wanted]> {
     let (mut wanted, mut is_current) = (Vec::new(), false);
-    for (at, asked) in request.topics.iter().enumerate() {
-        let topic = call.topic(&asked.topic, TopicUse::Read, &mut is_current).await;
+    for (at, asked) in request.topics.iter_mut().enumerate() {
+        let topic = if call.header.version >= TOPIC_IDS_FROM {
+            let id = TopicId(asked.topic_id);
+            let topic = call.topic_with_id(id, TopicUse::Read, &mut is_current).await;
+            let known = call.streams.topics().unwrap_or_default();
+            asked.topic = topic
+                .as_ref()
+                .ok()
+                .or(known.by_id(id))
+                .map(|topic| topic.name.clone())
+                .unwrap_or_default();
+            topic
+        } else {
+            call.topic(&asked.topic, TopicUse::Read, &mut is_current).await
+        };
         let batch_bytes_max = topic.as_ref().map_or(0, |it| it.settings.batch_bytes_max() as usize);
         wanted.extend(asked.partitions.iter().map(|partition| Wanted {
             topic: at,
@@ -133,7 +172,9 @@ fn place(
 /// Java's consumer ends at any code that it does not expect in a partition.
 fn retriable(code: ErrorCode) -> ErrorCode {
     match code {
-        ErrorCode::TOPIC_AUTHORIZATION_FAILED | ErrorCode::UNKNOWN_TOPIC_OR_PARTITION => code,
+        ErrorCode::TOPIC_AUTHORIZATION_FAILED
+        | ErrorCode::UNKNOWN_TOPIC_OR_PARTITION
+        | ErrorCode::UNKNOWN_TOPIC_ID => code,
         _ => ErrorCode::NOT_LEADER_OR_FOLLOWER,
     }
 }
@@ -285,10 +326,11 @@ async fn respond(
     wanted: &[Wanted],
     partitions: Vec<PartitionData>,
 ) -> FetchResponse {
-    let topics = request
-        .topics
-        .into_iter()
-        .map(|it| FetchableTopicResponse { topic: it.topic, partitions: Vec::new() });
+    let topics = request.topics.into_iter().map(|it| FetchableTopicResponse {
+        topic: it.topic,
+        topic_id: it.topic_id,
+        partitions: Vec::new(),
+    });
     let (mut responses, mut checked): (Vec<_>, _) = (topics.collect(), BTreeMap::new());
     for (wanted, mut partition) in wanted.iter().zip(partitions) {
         let response = &mut responses[wanted.topic];

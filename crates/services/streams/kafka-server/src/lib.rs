@@ -58,6 +58,7 @@ mod throttling;
 mod topic_changes;
 mod transactions;
 mod turns;
+mod versions;
 mod wakeups;
 
 pub use errors::of_topics as error_of;

@@ -1,6 +1,7 @@
 //! Metadata and `DescribeCluster`: the brokers, the topics, and who serves each partition.
 
 use crate::limits::ELECTION_WAIT;
+use crate::topic_changes::NewTopic;
 use crate::{Call, Streams, StreamsOptions};
 use futures::future::join_all;
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,6 +10,7 @@ use synod_access::AuditResult;
 use synod_auth::{Need, TopicUse};
 use synod_consensus::{GroupId, StoreId};
 use synod_kafka_rules::brokers::{Broker, Brokers};
+use synod_kafka_rules::replicas::{Bounds, Hosts, Reported};
 use synod_kafka_rules::settings::Settings;
 use synod_kafka_rules::topics::{Topic, Topics, check_name, is_internal};
 use synod_kafka_wire::ErrorCode;
@@ -64,7 +66,8 @@ pub(crate) async fn metadata(call: &Call, request: MetadataRequest) -> MetadataR
         .await
         .into_iter()
         .collect();
-    let listed = listed(call, &brokers, members, places.values().map(|place| place.leader_id));
+    let listed = listed(call, &brokers, members, places.values().filter_map(|hosts| hosts.leader));
+    let member_ids = replica_bounds(call).members;
     let listed = listed.map(|Broker { id, host, port }| MetadataResponseBroker {
         node_id: id,
         host,
@@ -75,13 +78,13 @@ pub(crate) async fn metadata(call: &Call, request: MetadataRequest) -> MetadataR
         brokers: listed.collect(),
         cluster_id: Some(cluster_id(call)),
         controller_id: own_id(call, &brokers),
-        topics: found.into_iter().map(|found| describe(found, &places)).collect(),
+        topics: found.into_iter().map(|found| describe(found, &places, &member_ids)).collect(),
         ..MetadataResponse::default()
     }
 }
 
 /// `None` if the service group cannot confirm them in time. The partitions of known topics work without it.
-async fn current_topics(call: &Call) -> Option<Arc<Topics>> {
+pub(crate) async fn current_topics(call: &Call) -> Option<Arc<Topics>> {
     let service = call.streams.stream_groups().ok()?.service?;
     call.streams.route(service).await.ok()?.leader?;
     timeout(ELECTION_WAIT, call.streams.current_topics()).await.ok()?.ok()
@@ -139,7 +142,13 @@ async fn find(
     };
     match call
         .streams
-        .create(&call.access, (name, right), Ok((num_partitions, Settings::default())), None, false)
+        .create(
+            &call.access,
+            (name, right),
+            Ok(NewTopic::new(num_partitions, Settings::default())),
+            None,
+            false,
+        )
         .await
     {
         Ok(topic) => {
@@ -167,43 +176,63 @@ fn for_metadata(code: ErrorCode) -> ErrorCode {
 }
 
 /// What all partitions of a group have in common.
-async fn place(
-    call: &Call,
-    brokers: &Brokers,
-    group: GroupId,
-) -> (GroupId, MetadataResponsePartition) {
-    let mut place =
-        MetadataResponsePartition { leader_id: -1, ..MetadataResponsePartition::default() };
-    if let Ok(route) = call.streams.route(group).await {
-        let server = Streams::server(&route, brokers);
-        let id = |store: &StoreId| Some(brokers.records.get(store)?.id);
-        place.leader_id =
-            server.and_then(|it| brokers.broker(it, call.listener)).map_or(-1, |it| it.id);
-        place.replica_nodes = route.hosts.iter().filter_map(id).collect();
-        place.replica_nodes.sort_by_key(|id| (*id != place.leader_id, *id));
-        let reachable: Vec<i32> = route.reachable.iter().filter_map(id).collect();
-        (place.isr_nodes, place.offline_replicas) =
-            place.replica_nodes.iter().partition(|id| reachable.contains(id));
+async fn place(call: &Call, brokers: &Brokers, group: GroupId) -> (GroupId, Hosts) {
+    let Ok(route) = call.streams.route(group).await else { return (group, Hosts::default()) };
+    let server = Streams::server(&route, brokers);
+    let id = |store: &StoreId| Some(brokers.records.get(store)?.id);
+    let hosts = Hosts {
+        leader: server
+            .and_then(|store| brokers.broker(store, call.listener))
+            .map(|broker| broker.id),
+        reachable: route
+            .hosts
+            .iter()
+            .filter(|store| route.reachable.contains(store))
+            .filter_map(id)
+            .collect(),
+        all: route.hosts.iter().filter_map(id).collect(),
+    };
+    (group, hosts)
+}
+
+/// What limits the replicas that clients ask for.
+pub(crate) fn replica_bounds(call: &Call) -> Bounds {
+    let brokers = call.streams.brokers().unwrap_or_default();
+    let members = call.access.members().into_iter();
+    Bounds {
+        copies: call.access.copies().unwrap_or_default().count(),
+        members: members
+            .filter_map(|member| Some(brokers.records.get(&StoreId(member.id))?.id))
+            .collect(),
     }
-    if place.leader_id < 0 {
-        place.error_code = ErrorCode::LEADER_NOT_AVAILABLE;
-    }
-    (group, place)
 }
 
 fn describe(
     found: Found,
-    places: &BTreeMap<GroupId, MetadataResponsePartition>,
+    places: &BTreeMap<GroupId, Hosts>,
+    member_ids: &BTreeSet<i32>,
 ) -> MetadataResponseTopic {
     match found {
         Ok(topic) => {
-            let partition = |(partition_index, group)| MetadataResponsePartition {
-                partition_index,
-                ..places[group].clone()
+            let partition = |(partition_index, group)| {
+                let hosts: &Hosts = &places[group];
+                let Reported { replicas, in_sync, offline } =
+                    topic.replicas.report(partition_index, hosts, member_ids);
+                MetadataResponsePartition {
+                    error_code: hosts
+                        .leader
+                        .map_or(ErrorCode::LEADER_NOT_AVAILABLE, |_| ErrorCode::NONE),
+                    partition_index,
+                    leader_id: hosts.leader.unwrap_or(-1),
+                    replica_nodes: replicas,
+                    isr_nodes: in_sync,
+                    offline_replicas: offline,
+                    ..MetadataResponsePartition::default()
+                }
             };
             let partitions = (0..).zip(&topic.partitions).map(partition).collect();
             let (name, topic_id) = (Some(topic.name.clone()), topic.id.0);
-            let is_internal = is_internal(&topic.name);
+            let is_internal = is_internal(&topic.name) || topic.is_stream();
             MetadataResponseTopic {
                 name,
                 topic_id,

@@ -18,7 +18,7 @@ const NO_INTERNAL_TOPICS: &str = "Synod does not have Kafka's internal topics: /
 pub(crate) struct Logged(BTreeMap<ErrorCode, Vec<(String, Instant)>>);
 
 impl Logged {
-    fn admit(&mut self, code: ErrorCode, subject: &str, now: Instant) -> bool {
+    pub(crate) fn admit(&mut self, code: ErrorCode, subject: &str, now: Instant) -> bool {
         let recent = self.0.entry(code).or_default();
         recent.retain(|(_, at)| now - *at < REFUSAL_LOG_INTERVAL);
         let is_new = recent.len() < REFUSALS_LOGGED_MAX && recent.iter().all(|it| it.0 != subject);
@@ -90,6 +90,9 @@ pub(crate) fn reason(code: ErrorCode) -> &'static str {
     match code {
         ErrorCode::UNKNOWN_TOPIC_OR_PARTITION => {
             "the topic or partition does not exist, and the request, the user's rights or --kafka-auto-create-topics forbid its creation"
+        }
+        ErrorCode::UNKNOWN_TOPIC_ID => {
+            "no topic has this id: the topic was deleted, and a new one with its name has another id"
         }
         ErrorCode::INVALID_TOPIC_EXCEPTION => {
             "the topic is internal, or its name is invalid or differs from another one only in '.' and '_'"
@@ -223,6 +226,13 @@ pub(crate) fn log(call: &Call, asked: &Asked, response: &Response) {
                 .results
                 .iter()
                 .for_each(|it| topic(&it.name, it.error_code, it.error_message.as_deref()));
+        }
+        Response::AlterPartitionReassignments(response) => {
+            for of in &response.responses {
+                for partition in &of.partitions {
+                    topic(&of.name, partition.error_code, partition.error_message.as_deref());
+                }
+            }
         }
         Response::AlterConfigs(response) => {
             for it in &response.responses {

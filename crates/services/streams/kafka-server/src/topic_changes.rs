@@ -4,11 +4,12 @@ use crate::errors::of_topics;
 use crate::{Streams, random};
 use futures::future::join_all;
 use synod_access::Decision::{Done, Propose};
-use synod_access::{Access, Failure, FirstState, GroupRoute};
-use synod_auth::{Need, TopicUse};
+use synod_access::{Access, Failure, Feature, FirstState, GroupRoute};
+use synod_auth::{Caller, Need, TopicUse};
 use synod_consensus::GroupId;
 use synod_kafka_rules::Error;
-use synod_kafka_rules::feed::Feed;
+use synod_kafka_rules::feed::{Feed, check_unreserved};
+use synod_kafka_rules::replicas::Replicas;
 use synod_kafka_rules::settings::Settings;
 use synod_kafka_rules::topics::{Topic, Topics, check_name, check_writable};
 use synod_kafka_wire::ErrorCode;
@@ -18,6 +19,21 @@ use tracing::warn;
 
 /// A topic after a change, and the command that makes the change; none if it is only checked.
 pub(crate) type Decision = Result<(Topic, Option<Command>), Error>;
+
+/// What a client asks of a new topic.
+#[derive(Clone)]
+pub(crate) struct NewTopic {
+    pub(crate) partitions: i32,
+    pub(crate) settings: Settings,
+    pub(crate) replicas: Replicas,
+}
+
+impl NewTopic {
+    /// One whose creator says nothing about replicas.
+    pub(crate) fn new(partitions: i32, settings: Settings) -> Self {
+        Self { partitions, settings, replicas: Replicas::default() }
+    }
+}
 
 impl Streams {
     /// Creates a topic for a user who may manage it. Invalid `settings` count only if the name is free.
@@ -35,7 +51,7 @@ impl Streams {
         self.create(
             user,
             (name, TopicUse::Manage),
-            settings.map(|it| (partitions, it)),
+            settings.map(|settings| NewTopic::new(partitions, settings)),
             feed,
             false,
         )
@@ -53,19 +69,19 @@ impl Streams {
         partitions: i32,
         settings: Result<Settings, Error>,
     ) -> Result<(), Error> {
-        let asked = settings.map(|settings| (partitions, settings));
+        let asked = settings.map(|settings| NewTopic::new(partitions, settings));
         self.create(user, (name, TopicUse::Manage), asked, None, true).await?;
         check_writable(name)?;
         self.topics().map_err(|failure| of_topics(&failure))?.check_feed_count()
     }
 
-    /// `asked` has the partitions and the settings, or what is wrong with them. As in Kafka, that matters only if the name is
+    /// `asked` may be what is wrong with the request. As in Kafka, that matters only if the name is
     /// free: programs create their topics at each start, and go on if they exist.
     pub(crate) async fn create(
         &self,
         user: &Access,
         (name, needed): (&str, TopicUse),
-        asked: Result<(i32, Settings), Error>,
+        asked: Result<NewTopic, Error>,
         feed: Option<Feed>,
         only_checks: bool,
     ) -> Result<Topic, Error> {
@@ -74,9 +90,15 @@ impl Streams {
         self.change_topic(user, (name, needed), &|topics, groups| {
             topics.check_free(name)?;
             topics.check_distinct(name)?;
-            let (partitions, settings) = asked.clone()?;
+            if *user.caller() != Caller::Node {
+                check_unreserved(name)?;
+            }
+            let NewTopic { partitions, settings, replicas } = asked.clone()?;
             let mut topic = topics.create((name, id), partitions, settings, groups)?;
             topic.created_ms = Some(self.now_ms());
+            if self.stores_replicas() {
+                topic.replicas = replicas;
+            }
             if feed.is_some() {
                 check_writable(name).and(topics.check_feed_count())?;
                 topic.feed.clone_from(&feed);
@@ -93,6 +115,12 @@ impl Streams {
             Ok((topic, command))
         })
         .await
+    }
+
+    /// Whether topics store the replicas that clients ask for. The previous release would report others, and drop them when it
+    /// replaces the settings.
+    pub(crate) fn stores_replicas(&self) -> bool {
+        self.0.meta.status().supports(Feature::ReportedSettings)
     }
 
     /// Replaces a topic by what `change` makes of it, given all topics and the data groups for new partitions.
@@ -126,6 +154,9 @@ impl Streams {
         let delete = |topics: &Topics, _: &[GroupId]| {
             let topic = topics.by_name(name).filter(|topic| id.is_none_or(|id| id == topic.id));
             let topic = topic.ok_or_else(|| synod_kafka_rules::topics::unknown_topic(name))?;
+            if !topic.is_ended_stream() && *user.caller() != Caller::Node {
+                topic.check_no_stream()?;
+            }
             topic.check_deletable(user.allows(&Need::Root))?;
             Ok((Topic::clone(topic), Some(topics.delete(topic))))
         };

@@ -113,16 +113,16 @@ macro_rules! bodies {
 //
 // The lower bounds matter: older releases of librdkafka enable a feature only if one exact version
 // is offered, and compress only if Produce begins at 0. Raise the upper bounds together, as a
-// release of Kafka did: kafka-python infers the broker's release from them.
+// release of Kafka did: kafka-python infers the broker's release from them. These are 3.2's.
 calls! {
     0 Produce 0..=9, 9, produce::{ProduceRequest, ProduceResponse};
-    1 Fetch 4..=12, 12, fetch::{FetchRequest, FetchResponse};
+    1 Fetch 4..=13, 12, fetch::{FetchRequest, FetchResponse};
     2 ListOffsets 1..=7, 6, list_offsets::{ListOffsetsRequest, ListOffsetsResponse};
     3 Metadata 0..=12, 9, metadata::{MetadataRequest, MetadataResponse};
     8 OffsetCommit 2..=9, 8, offset_commit::{OffsetCommitRequest, OffsetCommitResponse};
     9 OffsetFetch 1..=9, 6, offset_fetch::{OffsetFetchRequest, OffsetFetchResponse};
     10 FindCoordinator 0..=4, 3, find_coordinator::{FindCoordinatorRequest, FindCoordinatorResponse};
-    11 JoinGroup 0..=7, 6, join_group::{JoinGroupRequest, JoinGroupResponse};
+    11 JoinGroup 0..=9, 6, join_group::{JoinGroupRequest, JoinGroupResponse};
     12 Heartbeat 0..=4, 4, heartbeat::{HeartbeatRequest, HeartbeatResponse};
     13 LeaveGroup 0..=5, 4, leave_group::{LeaveGroupRequest, LeaveGroupResponse};
     14 SyncGroup 0..=5, 4, sync_group::{SyncGroupRequest, SyncGroupResponse};
@@ -144,11 +144,13 @@ calls! {
     31 DeleteAcls 1..=2, 2, delete_acls::{DeleteAclsRequest, DeleteAclsResponse};
     32 DescribeConfigs 1..=4, 4, describe_configs::{DescribeConfigsRequest, DescribeConfigsResponse};
     33 AlterConfigs 0..=2, 2, alter_configs::{AlterConfigsRequest, AlterConfigsResponse};
-    35 DescribeLogDirs 1..=2, 2, describe_log_dirs::{DescribeLogDirsRequest, DescribeLogDirsResponse};
+    35 DescribeLogDirs 1..=3, 2, describe_log_dirs::{DescribeLogDirsRequest, DescribeLogDirsResponse};
     36 SaslAuthenticate 0..=2, 2, sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
     37 CreatePartitions 0..=3, 2, create_partitions::{CreatePartitionsRequest, CreatePartitionsResponse};
     42 DeleteGroups 0..=2, 2, delete_groups::{DeleteGroupsRequest, DeleteGroupsResponse};
     44 IncrementalAlterConfigs 0..=1, 1, incremental_alter_configs::{IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse};
+    45 AlterPartitionReassignments 0..=1, 0, alter_partition_reassignments::{AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse};
+    46 ListPartitionReassignments 0..=0, 0, list_partition_reassignments::{ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse};
     47 OffsetDelete 0..=0, NEVER, offset_delete::{OffsetDeleteRequest, OffsetDeleteResponse};
     60 DescribeCluster 0..=1, 0, describe_cluster::{DescribeClusterRequest, DescribeClusterResponse};
     61 DescribeProducers 0..=0, 0, describe_producers::{DescribeProducersRequest, DescribeProducersResponse};

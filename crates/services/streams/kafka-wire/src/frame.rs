@@ -4,11 +4,10 @@ use std::fmt;
 
 use bytes::Bytes;
 
-use crate::api_versions::ApiVersionsResponse;
 use crate::field::Field;
 use crate::reader::{Malformed, Reader};
 use crate::writer::Writer;
-use crate::{ApiKey, ErrorCode, Request, Response};
+use crate::{ApiKey, ErrorCode, Request, Response, Unsupported};
 
 /// The longest frame that a peer should accept, as Kafka's `socket.request.max.bytes`.
 pub const MAX_FRAME_BYTES: usize = 100 << 20;
@@ -44,57 +43,32 @@ pub struct BadRequest {
 }
 
 /// What is wrong with a request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Problem {
     /// The frame does not begin with a header.
     NoHeader,
-    /// No call has this key.
-    UnknownApi(i16),
-    /// The call is not offered in this version.
-    UnsupportedVersion {
-        /// The call.
-        api: ApiKey,
-        /// The version of the request.
-        version: i16,
-        /// The client's number of the request.
-        correlation_id: i32,
-    },
+    /// The call is not offered, or not in this version.
+    Unsupported(Unsupported),
     /// The body does not fit its call and version.
     Malformed(ApiKey, i16, Malformed),
 }
 
 impl BadRequest {
     /// The frame to respond with; `None` if the server must close the connection.
-    ///
-    /// Only an unsupported version of `ApiVersions` has a response. It has version 0, which every
-    /// client reads, and names the versions to retry with.
     #[must_use]
     pub fn response(&self) -> Option<Vec<Bytes>> {
-        let api = ApiKey::ApiVersions;
-        match self.problem {
-            Problem::UnsupportedVersion { api: ApiKey::ApiVersions, correlation_id, .. } => {
-                let header = RequestHeader { api, version: 0, correlation_id, client_id: None };
-                let response = ApiVersionsResponse {
-                    error_code: ErrorCode::UNSUPPORTED_VERSION,
-                    api_keys: vec![api.into()],
-                    throttle_time_ms: 0,
-                };
-                Some(encode_response(&header, &response.into()))
-            }
-            _ => None,
+        match &self.problem {
+            Problem::Unsupported(request) => request.response(),
+            Problem::NoHeader | Problem::Malformed(..) => None,
         }
     }
 }
 
 impl fmt::Display for BadRequest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.problem {
+        match &self.problem {
             Problem::NoHeader => f.write_str("the frame is no request of Kafka's protocol"),
-            Problem::UnknownApi(key) => write!(f, "the call with API key {key} is not supported"),
-            Problem::UnsupportedVersion { api, version, .. } => {
-                let (name, (min, max)) = (api.name(), api.versions().into_inner());
-                write!(f, "version {version} of {name} is not supported, only {min} to {max}")
-            }
+            Problem::Unsupported(request) => request.fmt(f),
             Problem::Malformed(api, version, why) => {
                 write!(f, "a {} request of version {version} is invalid: {why}", api.name())
             }
@@ -115,23 +89,16 @@ pub fn decode_request(frame: Bytes) -> Result<(RequestHeader, Request), BadReque
     let Ok((key, version, correlation_id, client_id)) = read_header(&mut reader) else {
         return Err(BadRequest { client_id: None, problem: Problem::NoHeader });
     };
-    let problem = match ApiKey::from_code(key) {
-        None => Problem::UnknownApi(key),
-        Some(api) if !api.versions().contains(&version) => {
-            Problem::UnsupportedVersion { api, version, correlation_id }
-        }
-        Some(api) => {
-            reader.version = version;
-            reader.flexible = api.is_flexible(version);
-            match reader.skip_tagged_fields().and_then(|()| Request::read(api, &mut reader)) {
-                Ok(body) => {
-                    return Ok((RequestHeader { api, version, correlation_id, client_id }, body));
-                }
-                Err(why) => Problem::Malformed(api, version, why),
-            }
-        }
+    let Some(api) = ApiKey::from_code(key).filter(|api| api.versions().contains(&version)) else {
+        let request = Unsupported { key, version, correlation_id, rest: reader.into_rest() };
+        return Err(BadRequest { client_id, problem: Problem::Unsupported(request) });
     };
-    Err(BadRequest { client_id, problem })
+    reader.version = version;
+    reader.flexible = api.is_flexible(version);
+    match reader.skip_tagged_fields().and_then(|()| Request::read(api, &mut reader)) {
+        Ok(body) => Ok((RequestHeader { api, version, correlation_id, client_id }, body)),
+        Err(why) => Err(BadRequest { client_id, problem: Problem::Malformed(api, version, why) }),
+    }
 }
 
 fn read_header(reader: &mut Reader) -> Result<(i16, i16, i32, Option<String>), Malformed> {

@@ -5,6 +5,9 @@
 //! has the fields of all versions in [`ApiKey::versions`]. Encoding leaves out the fields that a
 //! version lacks, and decoding gives them their defaults.
 //!
+//! A request of another call or version gets the error `UNSUPPORTED_VERSION` from
+//! [`BadRequest::response`].
+//!
 //! Decoding never panics, and allocates only for bytes that it has read.
 //!
 //! # Boundaries
@@ -22,6 +25,7 @@ mod frame;
 mod partitioner;
 mod reader;
 pub mod records;
+mod unsupported;
 mod writer;
 
 #[cfg(test)]
@@ -36,3 +40,4 @@ pub use frame::{
 };
 pub use partitioner::partition_of;
 pub use reader::Malformed;
+pub use unsupported::Unsupported;

@@ -36,6 +36,10 @@ impl Reader {
         Self { rest: frame, version: 0, flexible: false, elements: 0, max_elements }
     }
 
+    pub(crate) fn into_rest(self) -> Bytes {
+        self.rest
+    }
+
     pub(crate) fn fixed<const N: usize>(&mut self) -> Result<[u8; N], Malformed> {
         let bytes = *self.rest.first_chunk().ok_or(Malformed::Truncated)?;
         self.rest.advance(N);

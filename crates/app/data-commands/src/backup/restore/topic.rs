@@ -84,6 +84,7 @@ impl Restore {
                 problem.reason()
             ))
         })?;
+        restore_replicas(&client, new_name, &topic).await;
         if let Some(quota_bytes) = topic.quota_bytes {
             // Only now, because a topic may have more than its quota.
             restore_quota(&cluster, new_name, quota_bytes).await;
@@ -95,6 +96,21 @@ impl Restore {
         let partitions = topic.partitions.len() as u64;
         let report = counts(&backup, [("partitions", partitions), ("messages", messages)]);
         Ok(Report { exit_code: (!has_all_offsets).then_some(4), ..report })
+    }
+}
+
+/// Asks for the replicas that the topic's clients had asked for.
+async fn restore_replicas(client: &Client, name: &str, topic: &Topic) {
+    let indexes = (0..).take(topic.partitions.len());
+    let assignments: BTreeMap<_, _> =
+        indexes.filter_map(|index| Some((index, topic.replicas.assignment(index)?))).collect();
+    if assignments.is_empty() {
+        return;
+    }
+    if let Err(error) = client.reassign(name, &assignments).await {
+        eprintln!(
+            "WARNING: the topic is complete, but may report other replicas to Kafka's clients than before: {error}. A reassignment sets them"
+        );
     }
 }
 

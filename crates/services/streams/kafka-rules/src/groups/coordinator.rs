@@ -327,7 +327,12 @@ impl Active {
                 self.group.classic_heartbeat(&from, generation, topics, now_ms)?;
                 Response::Code(ErrorCode::NONE)
             }
-            Request::Join(join) => return self.group.join(ticket, &join, space_bytes, now_ms),
+            Request::Join(join) => {
+                if self.is_outdated_at_restart(&join, topics) {
+                    self.group.prepare(now_ms);
+                }
+                return self.group.join(ticket, &join, space_bytes, now_ms);
+            }
             Request::Sync(sync) => return self.group.sync(ticket, *sync, now_ms),
             Request::Heartbeat(from, generation) => {
                 Response::Code(self.group.heartbeat(&from, generation, now_ms))
@@ -388,7 +393,13 @@ impl Active {
         self.assignments(topics).is_some_and(|logged| logged.claims_recreated_topic(join))
     }
 
-    /// Begins a rebalance of a classic group if one of its topics is newer than its assignments. Returns whether it has.
+    fn is_outdated_at_restart(&self, join: &Join, topics: &Topics) -> bool {
+        self.group.header.state == State::Stable
+            && self.assignments(topics).is_some_and(|logged| logged.are_outdated_at_restart(join))
+    }
+
+    /// Begins a rebalance of a classic group if one of its topics is newer than its assignments, or has outgrown them. Returns
+    /// whether it has.
     fn rebalance_for_new_topics(&mut self, topics: &Topics, now_ms: u64) -> bool {
         if self.compared_with == Some(topics.version()) {
             return false;
@@ -397,7 +408,9 @@ impl Active {
         let header = &self.group.header;
         let is_needed = header.state == State::Stable
             && !header.uses_consumer_protocol()
-            && self.assignments(topics).is_some_and(|logged| logged.need_rebalance());
+            && self
+                .assignments(topics)
+                .is_some_and(|logged| logged.need_rebalance() || logged.have_been_outgrown());
         if is_needed {
             self.group.prepare(now_ms);
         }

@@ -108,8 +108,10 @@ impl Group {
         };
         if keeps_generation {
             let mut response = self.join_response(id);
-            if is_new {
-                // A restarted leader must not assign again: the group would ignore it.
+            // A restarted leader must not assign again: the group would ignore it.
+            if is_new && join.skips_assignment {
+                response.skip_assignment = response.leader == response.member_id;
+            } else if is_new {
                 (response.leader, response.members) = (leader, Vec::new());
             }
             self.responses.push((ticket, Response::Join(response)));

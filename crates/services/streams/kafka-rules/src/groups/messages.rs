@@ -27,6 +27,8 @@ pub struct Join {
     pub request: JoinGroupRequest,
     /// Whether the client understands `MEMBER_ID_REQUIRED`: from version 4 on.
     pub fetches_id: bool,
+    /// Whether the client can lead without assigning: from version 9 on.
+    pub skips_assignment: bool,
     /// Its `client.id`.
     pub client_id: String,
     /// Its address.

@@ -60,14 +60,16 @@ impl Group {
         Ok(())
     }
 
-    /// `None` if a member's bytes are not those of a consumer, or if its assignor sends data that none of ours would.
+    /// `None` if a member's bytes are not those of a consumer, or if its assignor sends data that it may need.
     fn upgraded_members(&self, topics: &Topics) -> Option<Vec<Member>> {
         let epoch = self.header.generation;
         let mut taken = Partitions::new();
         let mut members = Vec::new();
         for session in self.sessions.values() {
             let mut member = session.member.clone();
-            let mut target = resolved(&subscription::plain_assignment(&member.assignment)?, topics);
+            let assigned =
+                subscription::plain_assignment(&member.assignment, &self.header.protocol)?;
+            let mut target = resolved(&assigned, topics);
             target.retain(|partition| taken.insert(*partition));
             let held: BTreeMap<_, _> = target.iter().map(|partition| (*partition, epoch)).collect();
             member.membership = Membership { epoch, held, target, ..Membership::default() };

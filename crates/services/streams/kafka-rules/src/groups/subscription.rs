@@ -12,6 +12,10 @@ use synod_partitions::PartitionId;
 /// The protocol type of groups whose members are consumers.
 pub(super) const CONSUMER: &str = "consumer";
 
+/// In librdkafka and Sarama, these built-in assignors attach a member's earlier partitions to its assignment. Only the leader's
+/// next assignment would use them.
+const STICKY_ASSIGNORS: [&str; 2] = ["cooperative-sticky", "sticky"];
+
 /// A topic's name and some of its partitions.
 pub type TopicPartitions = (String, Vec<i32>);
 
@@ -77,14 +81,15 @@ fn partitions(assignment: &[u8]) -> Option<Vec<TopicPartitions>> {
     Fields(assignment.get(2..)?).partitions()
 }
 
-/// The partitions of an assignment; `None` if it is not one, or has data of the assignor.
-pub(super) fn plain_assignment(assignment: &[u8]) -> Option<Vec<TopicPartitions>> {
+/// The partitions of an assignment by the assignor `protocol`; `None` if it is not one, or has data that its member may need.
+pub(super) fn plain_assignment(assignment: &[u8], protocol: &str) -> Option<Vec<TopicPartitions>> {
     if assignment.is_empty() {
         return Some(Vec::new());
     }
     let mut fields = Fields(assignment.get(2..)?);
     let partitions = fields.partitions()?;
-    (fields.skip_data().unwrap_or(0) == 0).then_some(partitions)
+    let has_data = fields.skip_data().unwrap_or(0) > 0;
+    (!has_data || STICKY_ASSIGNORS.contains(&protocol)).then_some(partitions)
 }
 
 /// An assignment of version 0, without data. It leaves out deleted topics.

@@ -1,6 +1,7 @@
 //! The coordinator on a key space without replication. The simulator adds faults.
 
 mod consumers;
+mod growth;
 mod recreation;
 mod simulation;
 
@@ -420,6 +421,11 @@ fn a_restarted_static_leader_does_not_assign() {
     let joined = host.join_now(static_join("i", subscription("t", b"")));
     assert_eq!((joined.generation_id, &joined.leader, joined.members.len()), (1, &old, 0));
     assert_eq!(host.record().header.leader, joined.member_id);
+
+    let newer =
+        host.join_now(Join { skips_assignment: true, ..static_join("i", subscription("t", b"")) });
+    assert_eq!((newer.generation_id, &newer.leader, newer.members.len()), (1, &newer.member_id, 1));
+    assert_eq!((joined.skip_assignment, newer.skip_assignment), (false, true));
 }
 
 #[test]

@@ -2,10 +2,9 @@
 
 use super::configs::{DELETE, SET, source};
 use super::log_dirs::LOG_DIRECTORY;
-use super::topics::replication_factor;
 use crate::Call;
 use crate::errors::of_topics;
-use crate::metadata::own_id;
+use crate::metadata::{own_id, replica_bounds};
 use synod_access::{Failure, Refused};
 use synod_auth::Need;
 use synod_kafka_rules::Error;
@@ -50,14 +49,15 @@ pub(super) fn describe(
 
 /// What applications and consoles ask a broker for.
 fn read_only(call: &Call, id: String) -> Vec<Described> {
-    let (options, replicas) = (call.streams.options(), replication_factor(call).to_string());
+    let (options, replicas) =
+        (call.streams.options(), replica_bounds(call).default_factor().to_string());
     let own = [
         ("auto.create.topics.enable", Type::Boolean, options.auto_create_topics.to_string()),
         ("broker.id", Type::Int, id.clone()),
         ("default.replication.factor", Type::Int, replicas.clone()),
         ("delete.topic.enable", Type::Boolean, true.to_string()),
         // The release whose versions of calls are offered. Consoles assume 1.0 without it.
-        ("inter.broker.protocol.version", Type::String, "3.0".to_owned()),
+        ("inter.broker.protocol.version", Type::String, "3.2".to_owned()),
         ("log.dirs", Type::List, LOG_DIRECTORY.to_owned()),
         ("node.id", Type::Int, id),
         ("num.partitions", Type::Int, options.num_partitions.to_string()),
@@ -101,7 +101,13 @@ pub(super) async fn alter(
 ) -> Result<(), Error> {
     let access = call.access.about(format!("setting={}", OffsetRetention::NAME));
     access.require_all(&[Need::Root]).await.map_err(failed)?;
-    let value = match configs {
+    // As in Kafka, any setting can be reset. `kafka-reassign-partitions --verify` resets the throttles of replication.
+    let has_effect = |config: &&AlterableConfig| {
+        config.name == OffsetRetention::NAME || config.config_operation != DELETE
+    };
+    let changes: Vec<_> = configs.iter().filter(has_effect).collect();
+    let value = match changes[..] {
+        [] => return Ok(()),
         [it] if it.name == OffsetRetention::NAME && it.config_operation == DELETE => None,
         [it] if it.name == OffsetRetention::NAME && it.config_operation == SET => {
             Some(OffsetRetention::parse(it.value.as_deref().unwrap_or_default())?)

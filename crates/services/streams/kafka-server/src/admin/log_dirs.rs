@@ -1,6 +1,7 @@
 //! `DescribeLogDirs`: the sizes of this node's replicas, for the topics that the user may see.
 
 use crate::Call;
+use crate::metadata::current_topics;
 use std::collections::{BTreeMap, BTreeSet};
 use synod_auth::{Need, TopicUse};
 use synod_consensus::GroupId;
@@ -19,7 +20,8 @@ pub(crate) async fn describe_log_dirs(
     call: &Call,
     request: DescribeLogDirsRequest,
 ) -> DescribeLogDirsResponse {
-    let known = call.streams.topics().unwrap_or_default();
+    let known =
+        current_topics(call).await.or_else(|| call.streams.topics().ok()).unwrap_or_default();
     let mut wanted = BTreeMap::<&str, BTreeSet<i32>>::new();
     for asked in request.topics.iter().flatten() {
         wanted.entry(&asked.topic).or_default().extend(&asked.partitions);

@@ -4,15 +4,19 @@ use super::configs::source;
 use super::duplicates::Duplicates;
 use crate::Call;
 use crate::errors::{fields, of_topics};
+use crate::metadata::replica_bounds;
+use crate::topic_changes::NewTopic;
 use std::collections::BTreeMap;
 use synod_auth::TopicUse;
 use synod_consensus::GroupId;
 use synod_kafka_rules::Error;
+use synod_kafka_rules::replicas::{Replicas, invalid_assignment};
 use synod_kafka_rules::settings::Settings;
 use synod_kafka_rules::topics::{Topic, Topics};
 use synod_kafka_wire::ErrorCode;
 use synod_kafka_wire::create_partitions::{
-    CreatePartitionsRequest, CreatePartitionsResponse, CreatePartitionsTopicResult,
+    CreatePartitionsRequest, CreatePartitionsResponse, CreatePartitionsTopic,
+    CreatePartitionsTopicResult,
 };
 use synod_kafka_wire::create_topics::{
     CreatableTopic, CreatableTopicConfigs, CreatableTopicResult, CreateTopicsRequest,
@@ -56,7 +60,9 @@ pub(crate) async fn create_topics(
         if let Ok(topic) = created {
             result.topic_id = topic.id.0;
             result.num_partitions = topic.partitions.len().try_into().unwrap_or(i32::MAX);
-            result.replication_factor = replication_factor(call);
+            let factor =
+                topic.replicas.count(0).unwrap_or_else(|| replica_bounds(call).default_factor());
+            result.replication_factor = factor.try_into().unwrap_or(DEFAULT);
             let configs =
                 topic.settings.iter().map(|(setting, value, is_default)| CreatableTopicConfigs {
                     name: setting.name.to_owned(),
@@ -71,17 +77,7 @@ pub(crate) async fn create_topics(
     response
 }
 
-pub(super) fn replication_factor(call: &Call) -> i16 {
-    call.access
-        .copies()
-        .unwrap_or_default()
-        .among(call.access.members().len())
-        .try_into()
-        .unwrap_or(DEFAULT)
-}
-
-/// Every topic has the replicas of its groups, whatever smaller number or places a program asks for.
-fn parse(call: &Call, asked: &CreatableTopic) -> Result<(i32, Settings), Error> {
+fn parse(call: &Call, asked: &CreatableTopic) -> Result<NewTopic, Error> {
     if let Some(it) = asked.configs.iter().find(|it| it.value.is_none()) {
         let text = format!("Null value not supported for topic configs: {:.64}", it.name);
         return Err(Error::new(ErrorCode::INVALID_CONFIG, text));
@@ -89,21 +85,38 @@ fn parse(call: &Call, asked: &CreatableTopic) -> Result<(i32, Settings), Error> 
     let settings = Settings::parse(
         asked.configs.iter().map(|it| (&*it.name, it.value.as_deref().unwrap_or_default())),
     )?;
-    let (replicas, copies) =
-        (asked.replication_factor, call.access.copies().unwrap_or_default().count());
-    if replicas != DEFAULT && !usize::try_from(replicas).is_ok_and(|it| (1..=copies).contains(&it))
-    {
-        let text = format!(
-            "a replication factor of {replicas} is not possible: every partition has up to {copies} replicas; see `synod cluster copies`"
-        );
-        return Err(Error::new(ErrorCode::INVALID_REPLICATION_FACTOR, text));
-    }
     let partitions = match asked.num_partitions {
         count if count != i32::from(DEFAULT) => count,
         _ if asked.assignments.is_empty() => call.streams.options().num_partitions,
         _ => asked.assignments.len().try_into().unwrap_or(i32::MAX),
     };
-    Ok((partitions, settings))
+    Ok(NewTopic { partitions, settings, replicas: parse_replicas(call, asked, partitions)? })
+}
+
+fn parse_replicas(call: &Call, asked: &CreatableTopic, partitions: i32) -> Result<Replicas, Error> {
+    let bounds = replica_bounds(call);
+    let mut replicas = match asked.replication_factor {
+        DEFAULT => Replicas::default(),
+        factor => Replicas::with_factor(factor, &bounds)?,
+    };
+    if asked.assignments.is_empty() {
+        return Ok(replicas);
+    }
+    let mut assignments: Vec<_> = asked.assignments.iter().collect();
+    assignments.sort_by_key(|assignment| assignment.partition_index);
+    if !assignments.iter().map(|assignment| assignment.partition_index).eq(0..partitions) {
+        return Err(invalid_assignment(
+            "the assignments must name each partition once, from 0 on".to_owned(),
+        ));
+    }
+    let lists: Vec<_> = assignments.iter().map(|assignment| &assignment.broker_ids[..]).collect();
+    if replicas.count(0).is_some_and(|factor| factor != lists[0].len()) {
+        return Err(invalid_assignment(
+            "the assignments contradict the replication factor: give only one of them".to_owned(),
+        ));
+    }
+    replicas.assign_new(0, &lists, &bounds)?;
+    Ok(replicas)
 }
 
 pub(crate) async fn delete_topics(
@@ -147,7 +160,9 @@ pub(crate) async fn create_partitions(
     let duplicates = Duplicates::among(request.topics.iter().map(|asked| asked.name.clone()));
     for asked in request.topics {
         let grow = |topics: &Topics, groups: &[GroupId]| {
-            let topic = topics.grow(topics.existing(&asked.name)?, asked.count, groups)?;
+            let before = topics.existing(&asked.name)?;
+            let mut topic = topics.grow(before, asked.count, groups)?;
+            assign_added(call, &mut topic, before.partitions.len(), &asked)?;
             let command = (!request.validate_only).then(|| topics.store(&topic));
             Ok((topic, command))
         };
@@ -162,4 +177,26 @@ pub(crate) async fn create_partitions(
         });
     }
     response
+}
+
+/// Stores the assignments of the partitions that follow the `existing` ones, if the request has any.
+fn assign_added(
+    call: &Call,
+    topic: &mut Topic,
+    existing: usize,
+    asked: &CreatePartitionsTopic,
+) -> Result<(), Error> {
+    let lists: Vec<_> =
+        asked.assignments.iter().flatten().map(|assignment| &assignment.broker_ids[..]).collect();
+    if lists.is_empty() || !call.streams.stores_replicas() {
+        return Ok(());
+    }
+    let added = topic.partitions.len() - existing;
+    if lists.len() != added {
+        return Err(invalid_assignment(format!(
+            "the request adds {added} partitions, but has {} assignments",
+            lists.len()
+        )));
+    }
+    topic.replicas.assign_new(existing, &lists, &replica_bounds(call))
 }

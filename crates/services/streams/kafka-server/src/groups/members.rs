@@ -11,6 +11,8 @@ use synod_kafka_wire::sync_group::{SyncGroupRequest, SyncGroupResponse};
 
 /// The first version of `JoinGroup` whose clients fetch their id with a request of its own.
 const FETCHES_ID_FROM: i16 = 4;
+/// The first version of `JoinGroup` whose clients can lead without assigning.
+const SKIPS_ASSIGNMENT_FROM: i16 = 9;
 /// The first version of `LeaveGroup` with a list of members.
 const LISTS_MEMBERS_FROM: i16 = 3;
 
@@ -24,6 +26,7 @@ pub(crate) async fn join_group(call: &Call, request: JoinGroupRequest) -> JoinGr
     let join = Join {
         request,
         fetches_id: call.header.version >= FETCHES_ID_FROM,
+        skips_assignment: call.header.version >= SKIPS_ASSIGNMENT_FROM,
         client_id: call.header.client_id.clone().unwrap_or_default(),
         client_host: client_host(call),
         random: u128::from_le_bytes(crate::random()),

@@ -18,6 +18,7 @@ structs! {
     /// The response.
     DescribeLogDirsResponse {
         throttle_time_ms: i32;
+        error_code: ErrorCode, 3..;
         results: Vec<DescribeLogDirsResult>;
     }
 

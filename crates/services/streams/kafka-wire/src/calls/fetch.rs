@@ -22,7 +22,8 @@ structs! {
 
     /// An element of [`FetchRequest::topics`].
     FetchTopic {
-        topic: String;
+        topic: String, ..=12;
+        topic_id: [u8; 16], 13..;
         partitions: Vec<FetchPartition>;
     }
 
@@ -38,7 +39,8 @@ structs! {
 
     /// An element of [`FetchRequest::forgotten_topics_data`].
     ForgottenTopic {
-        topic: String;
+        topic: String, ..=12;
+        topic_id: [u8; 16], 13..;
         partitions: Vec<i32>;
     }
 
@@ -52,7 +54,8 @@ structs! {
 
     /// An element of [`FetchResponse::responses`].
     FetchableTopicResponse {
-        topic: String;
+        topic: String, ..=12;
+        topic_id: [u8; 16], 13..;
         partitions: Vec<PartitionData>;
     }
 

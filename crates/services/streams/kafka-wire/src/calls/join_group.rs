@@ -15,6 +15,7 @@ structs! {
         group_instance_id: Option<String>, 5..;
         protocol_type: String;
         protocols: Vec<JoinGroupRequestProtocol>;
+        reason: Option<String>, 8..;
     }
 
     /// An element of [`JoinGroupRequest::protocols`].
@@ -32,6 +33,7 @@ structs! {
         #[null_from(7)]
         protocol_name: Option<String> = Some(String::new());
         leader: String;
+        skip_assignment: bool, 9..;
         member_id: String;
         members: Vec<JoinGroupResponseMember>;
     }

@@ -27,15 +27,41 @@ fn round_trip(version: i16, response: &Response) -> Response {
 }
 
 #[test]
-fn only_api_versions_has_a_response_to_an_unsupported_version() {
+fn an_unsupported_version_of_api_versions_gets_those_to_retry_with() {
     let response = decode_request(frame(18, 99, b"?")).unwrap_err().response().unwrap().concat();
     assert_eq!(response, [0, 0, 0, 16, 0, 0, 0, 7, 0, 35, 0, 0, 0, 1, 0, 18, 0, 0, 0, 4]);
     let read = decode_response(&header(ApiKey::ApiVersions, 4), response[4..].to_vec().into());
     assert!(matches!(read, Ok(Response::ApiVersions(it)) if it.api_keys[0].max_version == 4));
-    for bad in [frame(3, 99, b""), frame(99, 0, b""), frame(3, 1, b"")] {
-        let bad = decode_request(bad).unwrap_err();
-        assert_eq!((bad.response(), bad.client_id.as_deref()), (None, Some("c")));
+}
+
+/// What follows the length and the correlation id in the response to a bad request.
+fn refusal(frame: Bytes) -> Option<Vec<u8>> {
+    let response = decode_request(frame).unwrap_err().response()?.concat();
+    assert_eq!(response[4..8], [0, 0, 0, 7]);
+    Some(response[8..].to_vec())
+}
+
+#[test]
+fn an_unknown_call_or_version_gets_only_the_code_and_a_malformed_request_nothing() {
+    assert_eq!(refusal(frame(3, 99, b"")).unwrap(), [0, 35]);
+    assert_eq!(refusal(frame(200, 0, b"")).unwrap(), [0, 35]);
+    assert_eq!(refusal(frame(3, 1, b"")), None);
+}
+
+#[test]
+fn an_unsupported_request_gets_the_error_for_each_name_and_never_an_empty_list() {
+    let delete_topics = |body: &[u8]| refusal(frame(20, 0, body)).unwrap();
+    assert_eq!(delete_topics(b"\0\0\0\x02\0\x01a\0\x01b"), b"\0\0\0\x02\0\x01a\0\x23\0\x01b\0\x23");
+    let too_many = [&20_000_u32.to_be_bytes()[..], &vec![0; 40_000]].concat();
+    for without_names in [&b"\0\0\0\0"[..], b"\0\0\0\x02\0\x01a", &too_many] {
+        assert_eq!(delete_topics(without_names), b"\0\0\0\x01\0\0\0\x23");
     }
+}
+
+#[test]
+fn a_producer_that_reads_no_responses_gets_none() {
+    let produce = |acks| refusal(frame(0, 12, &[0, 0, 0, acks, 0, 0, 0, 9, 1, 0]));
+    assert_eq!([0, 1].map(|acks| produce(acks).is_some()), [false, true]);
 }
 
 #[test]

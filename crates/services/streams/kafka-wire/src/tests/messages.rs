@@ -133,6 +133,8 @@ agree! {
     CreatePartitions create_partitions CreatePartitionsRequest CreatePartitionsResponse
     DeleteGroups delete_groups DeleteGroupsRequest DeleteGroupsResponse
     IncrementalAlterConfigs incremental_alter_configs IncrementalAlterConfigsRequest IncrementalAlterConfigsResponse
+    AlterPartitionReassignments alter_partition_reassignments AlterPartitionReassignmentsRequest AlterPartitionReassignmentsResponse
+    ListPartitionReassignments list_partition_reassignments ListPartitionReassignmentsRequest ListPartitionReassignmentsResponse
     OffsetDelete offset_delete OffsetDeleteRequest OffsetDeleteResponse
     DescribeCluster describe_cluster DescribeClusterRequest DescribeClusterResponse
     DescribeProducers describe_producers DescribeProducersRequest DescribeProducersResponse

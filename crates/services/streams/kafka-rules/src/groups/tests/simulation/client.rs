@@ -65,7 +65,7 @@ impl Client {
                 }
             }
             Response::Sync(synced) => {
-                let topics = subscription::plain_assignment(&synced.assignment).unwrap();
+                let topics = subscription::plain_assignment(&synced.assignment, "").unwrap();
                 self.take(topics.into_iter().flat_map(|(_, numbers)| numbers));
                 self.phase = Phase::Consume;
             }
