@@ -44,8 +44,10 @@ def kcat() -> str:
     return "kcat"
 
 
-def javascript() -> Command:
-    _, program = npm_program(BUILD / "javascript", SOURCES / "work.mjs")
+def javascript(name: str = "work.mjs") -> Command:
+    """A program in a folder of its own has its own packages."""
+    folder = (SOURCES / name).parent
+    _, program = npm_program(BUILD / ("javascript" if folder == SOURCES else folder.name), SOURCES / name)
     return [conda_program(BUILD, "node", NODE_VERSION, "nodejs"), program]
 
 

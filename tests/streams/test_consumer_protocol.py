@@ -25,6 +25,8 @@ pytestmark = pytest.mark.never_repeated
 PARTITIONS = 6
 # Long enough for a member that a busy machine holds up.
 SESSION_MS = 15_000
+# With it, librdkafka attaches data to the assignments.
+STICKY = "partition.assignment.strategy=cooperative-sticky"
 # Kafka then assigns within the heartbeat that causes it, as Synod does.
 AT_ONCE = {"group.consumer.assignment.interval.ms": 0, "group.consumer.assignor.offload.enable": "false"}
 
@@ -119,16 +121,17 @@ def test_changeover(run: Run) -> None:
         create_topic(brokers, "t", PARTITIONS)
         shorten_times(brokers, "g")
         with produced(brokers, "t") as keys:
-            # The first two revoke all their partitions at each rebalance; franz-go is cooperative.
-            for classic in (["java", "librdkafka"], ["franz-go", "franz-go"]):
-                names = [group.start(client, "t", "classic") for client in classic]
+            # The first two revoke all their partitions at each rebalance; the others are cooperative.
+            for classic, settings in ((["java", "librdkafka"], ""), (["franz-go", "franz-go"], ""),
+                                      (["librdkafka", "librdkafka"], STICKY)):
+                names = [group.start(client, "t", "classic", settings) for client in classic]
                 group.await_even_shares(PARTITIONS)
                 await_type(brokers, "g", "CLASSIC")
                 newcomer = group.start("librdkafka", "t")
                 group.await_even_shares(PARTITIONS)
                 await_type(brokers, "g", "CONSUMER")
                 group.stop(names[0])
-                names[0] = group.start(classic[0], "t", "classic")
+                names[0] = group.start(classic[0], "t", "classic", settings)
                 group.await_even_shares(PARTITIONS)
                 group.stop(newcomer)
                 await_type(brokers, "g", "CLASSIC")

@@ -21,7 +21,7 @@ pytestmark = pytest.mark.never_repeated
 # Only grows.
 PASSING = SOURCES / "kafka-python-passing.txt"
 # The release whose calls Synod offers.
-KAFKA_VERSION = "3.0.0"
+KAFKA_VERSION = "3.2.0"
 TIMEOUT_SECONDS = 30
 # The package lacks the module that starts brokers. The tests need only its names.
 SERVICES = """

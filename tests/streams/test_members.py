@@ -12,6 +12,7 @@ from tests.harness.cluster import Cluster
 from tests.harness.run import Run
 from tests.streams.installs import library
 from tests.streams.nodes import streams_cluster
+from tests.streams.owners import members
 from tests.streams.test_kills import stable
 from tests.streams.wire import coordinator, create_topic
 
@@ -94,6 +95,26 @@ def test_static_members(run: Run) -> None:
                     eventually(lambda: expect("fenced" in str(second.errors), f"not fenced: {second.errors}"))
                     expect(stable(brokers, "g", 2)[0] == generation and len(stays.revoked) == revoked,
                            "the group has rebalanced")
+
+
+@pytest.mark.parametrize(("client", "refresh"), [("java", "metadata.max.age.ms"),
+                                                 ("librdkafka", "topic.metadata.refresh.interval.ms")])
+def test_restarted_leader_gets_new_partitions(run: Run, client: str, refresh: str) -> None:
+    """The restart causes no rebalance. Java's client has version 9 of JoinGroup, and librdkafka an older one."""
+    settings = f"group.instance.id=a {refresh}=1000"
+    with streams_cluster(run, size=1) as cluster, members(run.directory, cluster.brokers(), "g") as group:
+        brokers, module = cluster.brokers(), library("confluent_kafka.admin")
+        create_topic(brokers, "t", 2)
+        first = group.start(client, "t", "classic", settings)
+        group.await_even_shares(2)
+        generation = stable(brokers, "g", 1)[0]
+        group.kill(first)
+        group.start(client, "t", "classic", settings)
+        group.await_even_shares(2)
+        expect(stable(brokers, "g", 1)[0] == generation, "the group has rebalanced")
+        admin = module.AdminClient({"bootstrap.servers": brokers})
+        admin.create_partitions([module.NewPartitions("t", 3)])["t"].result()
+        group.await_even_shares(3)
 
 
 def test_cooperative(run: Run) -> None:

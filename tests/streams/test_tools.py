@@ -118,7 +118,7 @@ OTHERS = {
     "leader-election --election-type preferred --all-topic-partitions": UNSUPPORTED,
     "log-dirs --describe": r'(?s)("partition":"t-0","size":[1-9].*){3}',
     "metadata-quorum describe --status": UNSUPPORTED,
-    "reassign-partitions --list": UNSUPPORTED,
+    "reassign-partitions --list": "No partition reassignments found",
     "transactions list": r"\nopen-id\s.*Ongoing",
     "transactions describe --transactional-id open-id": r"Ongoing.*t-0",
     "transactions forceTerminateTransaction --transactionalId open-id": r"\A\s*\Z",

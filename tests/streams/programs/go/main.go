@@ -31,9 +31,10 @@ var (
 func main() {
 	map[string]func(string){
 		"franz-go produce": franzProduce, "franz-go consume": franzConsume, "franz-go copy": franzCopy,
-		"franz-go member": franzMember,
-		"sarama produce":  saramaProduce, "sarama consume": saramaConsume, "sarama copy": saramaCopy,
+		"franz-go member": franzMember, "franz-go report": franzReport, "sarama report": saramaReport,
+		"sarama produce": saramaProduce, "sarama consume": saramaConsume, "sarama copy": saramaCopy,
 		"kafka-go produce": segmentProduce, "kafka-go consume": segmentConsume,
+		"sarama declare": saramaDeclare, "sarama unsupported": saramaUnsupported, "franz-go unsupported": franzUnsupported,
 	}[os.Args[1]+" "+os.Args[2]](os.Args[5])
 }
 
@@ -76,6 +77,14 @@ func untilEndOfInput() context.Context {
 		cancel()
 	}()
 	return running
+}
+
+func printOutcome(key []byte, offset int64, err error) {
+	if err != nil {
+		fmt.Printf("%s failed %v\n", key, err)
+	} else {
+		fmt.Printf("%s stored %d\n", key, offset)
+	}
 }
 
 func printMessage(partition int32, offset int64, key, value []byte) {
