@@ -2,32 +2,43 @@
 //!
 //! # Mirrors
 //! A mirror, such as `mc mirror --watch`, lists its source while it connects, and then copies or deletes for each event. It cannot
-//! name a position, and handles events in parallel. Three rules keep its target equal anyway:
+//! name a position, handles events in parallel, and can hang if a copy fails while events arrive. Five rules keep its target equal:
 //!
-//! 1. Its events begin [`REPLAYED`] in the past, because its listing may be older than its connection.
-//! 2. It gets no event that is outdated. It would copy the new bytes with the old size, or delete the new object.
-//! 3. It gets an event again after each of [`ECHOES`] if the name had changed shortly before. Otherwise a slow copy of the earlier
-//!    object could end last, and stay for good.
+//! 1. Its events begin [`REPLAYED`] in the past, because its listing or its last connection may be older than this connection.
+//! 2. It gets an event after [`SETTLED`], and only if that is still true. It would otherwise copy the new bytes with the old size, or
+//!    delete the new object.
+//! 3. A name that never settles is reported as it is, once in [`ECHO`].
+//! 4. It gets an event again after [`ECHO`] if the name had changed shortly before. Otherwise a slow copy of the earlier object
+//!    could end last, and stay for good.
+//! 5. If an object shrinks just after the mirror has listed it, that copy fails. So its events then pause for [`PAUSE`].
 
-use crate::{Error, Name, ObjectEvent, State, keys};
-use std::collections::VecDeque;
+use crate::state::decoded;
+use crate::{Error, Name, Object, ObjectEvent, State, keys};
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 use synod_mvcc::{
     Event, EventAndPrevious, KeyRange, ReadError, Revision, WatchLimits, WatchMessage, WatchPoll,
     WatchRequest, WatchStream,
 };
 
-/// MinIO's SDK for Go tries to connect for about 10 s, and one attempt may hang for as long again.
-const REPLAYED: Duration = Duration::from_secs(30);
+/// MinIO's SDK for Go waits for up to 30 s before it reconnects, tries for about 10 s, and one attempt may hang for as long again.
+const REPLAYED: Duration = Duration::from_secs(60);
 
-/// The first is for the usual small object. The second is for large ones, and for a mirror that is behind.
-const ECHOES: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs(30)];
+/// Programs rename or replace a new object at once. It also keeps two events of a name this far apart.
+const SETTLED: Duration = Duration::from_secs(1);
 
-/// How far an echo looks back for an earlier change, in multiples of its delay. It also covers a race with an earlier echo.
-const LOOKBACK_DELAYS: u32 = 3;
+/// MinIO's SDK for Go retries a failing copy for less than this.
+const PAUSE: Duration = Duration::from_secs(10);
 
-/// The greatest age for which a [`Follower`] asks for the revision.
-pub const FOLLOWED_AGE_MAX: Duration = ECHOES[1].saturating_mul(LOOKBACK_DELAYS);
+/// Long enough for the copy of a large object, or for a mirror that is behind.
+const ECHO: Duration = Duration::from_secs(30);
+
+/// The greatest age for which a [`Follower`] asks for the revision. An echo looks back so far for an earlier change, which also
+/// covers a race with an earlier echo.
+pub const FOLLOWED_AGE_MAX: Duration = ECHO.saturating_mul(3);
+
+/// The number of names that a follower tracks until they settle. With more, it starts over.
+const UNSETTLED_NAMES_MAX: usize = 256;
 
 /// About the size of the records that a cursor holds, in bytes: a few hundred events.
 const CURSOR_BYTES_MAX: usize = 32 << 10;
@@ -80,21 +91,25 @@ pub struct Notices {
 #[derive(Debug)]
 pub struct Follower {
     subscription: Subscription,
-    /// The revision at which it began to listen.
-    start: Revision,
-    /// Up to this revision, a mirror may still be copying what it has listed.
-    listed_through: Revision,
     live: Cursor,
-    echoes: Vec<Echo>,
+    mirror: Option<Mirror>,
 }
 
-/// A second reading of the changes.
+/// What the rules for mirrors need.
 #[derive(Debug)]
-struct Echo {
-    delay: Duration,
-    cursor: Cursor,
-    /// An earlier change of a name counts if it follows this revision. It stays while the cursor is behind.
-    since: Revision,
+struct Mirror {
+    /// The revision at which it began to listen.
+    start: Revision,
+    /// Up to this revision, it may still be copying what it has listed.
+    listed_through: Revision,
+    /// The last change that has begun a pause.
+    paused_by: Option<Revision>,
+    /// The names whose last events were outdated, each with the revision at which the first of those was left out.
+    unsettled: BTreeMap<Name, Revision>,
+    /// Reads the changes a second time.
+    echo: Cursor,
+    /// For an echo, an earlier change counts if it follows this revision. It stays while that cursor is behind.
+    echo_since: Revision,
 }
 
 impl Follower {
@@ -105,15 +120,21 @@ impl Follower {
         revision_ago: impl Fn(Duration) -> Revision,
     ) -> Self {
         let start = state.revision();
-        let cursor = |after| Cursor::new(&subscription, state, after);
-        let (live, echoes) = if subscription.is_mirror {
-            let replayed = revision_ago(REPLAYED).max(state.0.compact_revision()).min(start);
-            let echo = |delay| Echo { delay, cursor: cursor(start), since: replayed };
-            (cursor(replayed), ECHOES.map(echo).into())
-        } else {
-            (cursor(start), Vec::new())
+        if !subscription.is_mirror {
+            let live = Cursor::new(&subscription, state, start);
+            return Self { subscription, live, mirror: None };
+        }
+        let replayed = revision_ago(REPLAYED).max(state.0.compact_revision()).min(start);
+        let mirror = Mirror {
+            start,
+            listed_through: start,
+            paused_by: None,
+            unsettled: BTreeMap::new(),
+            echo: Cursor::new(&subscription, state, start),
+            echo_since: replayed,
         };
-        Self { subscription, start, listed_through: start, live, echoes }
+        let live = Cursor::new(&subscription, state, replayed);
+        Self { subscription, live, mirror: Some(mirror) }
     }
 
     /// Reads the next few changes. The states of successive steps must not go back.
@@ -125,42 +146,107 @@ impl Follower {
         state: &State,
         revision_ago: impl Fn(Duration) -> Revision,
     ) -> Result<Notices, Error> {
-        let mut result = Notices::default();
-        if revision_ago(REPLAYED) <= self.start {
-            self.listed_through = state.revision();
+        let mut through = state.revision();
+        if let Some(mirror) = &mut self.mirror {
+            if revision_ago(ECHO) <= mirror.start {
+                mirror.listed_through = state.revision();
+            }
+            if mirror.paused_by > Some(revision_ago(PAUSE)) {
+                return Ok(Notices::default());
+            }
+            through = revision_ago(SETTLED);
         }
-        for change in self.live.take(state, state.revision())? {
+        let mut notices = Vec::new();
+        for change in self.live.take(state, through)? {
             let revision = change.0.revision();
-            let Some(notice) = self.subscription.notice(state, &change)? else { continue };
-            if !self.subscription.is_mirror || is_due(state, &notice, revision <= self.start)? {
-                result.notices.push((revision, notice));
+            let mut notice = self.subscription.notice(state, &change)?;
+            if let Some(mirror) = &mut self.mirror
+                && let Some(read) = notice.take()
+            {
+                mirror.pause_if_shrunk(&change)?;
+                notice = mirror.settled(state, revision, read, revision_ago(ECHO))?;
+            }
+            notices.extend(notice.map(|notice| (revision, notice)));
+        }
+        let Cursor { mut has_more, mut has_gap, .. } = self.live;
+        if let Some(mirror) = &mut self.mirror {
+            notices.extend(mirror.echoes(state, &self.subscription, revision_ago)?);
+            has_more |= mirror.echo.has_more;
+            has_gap |= mirror.echo.has_gap;
+        }
+        Ok(Notices { notices, has_more, has_gap })
+    }
+}
+
+impl Mirror {
+    fn pause_if_shrunk(&mut self, change: &EventAndPrevious) -> Result<(), Error> {
+        let (Event::Put(after), Some(before)) = change else { return Ok(()) };
+        let revision = after.mod_revision;
+        let follows_listing = self.start < revision && revision <= self.listed_through;
+        if follows_listing
+            && after.key.starts_with(keys::OBJECTS)
+            && decoded(after, Object::decode)?.size < decoded(before, Object::decode)?.size
+        {
+            self.paused_by = Some(revision);
+        }
+        Ok(())
+    }
+
+    /// What it is told of a change that is old enough. A name that has been unsettled since `overdue` is reported as it is.
+    fn settled(
+        &mut self,
+        state: &State,
+        revision: Revision,
+        notice: Notice,
+        overdue: Revision,
+    ) -> Result<Option<Notice>, Error> {
+        let is_due = is_due(state, &notice, revision <= self.start)?;
+        let Notice::Object(event) = &notice else { return Ok(is_due.then_some(notice)) };
+        let current = state.object_at(keys::object(&event.name))?;
+        let Some(object) = current.filter(|_| !is_due) else {
+            self.unsettled.remove(&event.name);
+            return Ok(is_due.then_some(notice));
+        };
+        if self.unsettled.len() >= UNSETTLED_NAMES_MAX {
+            self.unsettled.clear();
+        }
+        let since = *self.unsettled.entry(event.name.clone()).or_insert(state.revision());
+        if since >= overdue {
+            return Ok(None);
+        }
+        self.unsettled.remove(&event.name);
+        let (name, version) = (event.name.clone(), object.version);
+        let restated =
+            ObjectEvent { kind: "ObjectCreated:Put", name, object: Some(object), version };
+        Ok(Some(Notice::Object(Box::new(restated))))
+    }
+
+    /// The next events that it gets again.
+    fn echoes(
+        &mut self,
+        state: &State,
+        subscription: &Subscription,
+        revision_ago: impl Fn(Duration) -> Revision,
+    ) -> Result<Vec<(Revision, Notice)>, Error> {
+        if !self.echo.has_more {
+            self.echo_since = revision_ago(FOLLOWED_AGE_MAX);
+        }
+        let since = self.echo_since.max(state.0.compact_revision());
+        let mut echoes = Vec::new();
+        for change in self.echo.take(state, revision_ago(ECHO))? {
+            let (event, previous) = &change;
+            let revision = event.revision();
+            let first = state.0.first_change_after(event.key(), since)?;
+            let follows_change = first.is_some_and(|first| first.revision() < revision);
+            let follows_listing = previous.is_some() && revision <= self.listed_through;
+            if (follows_change || follows_listing)
+                && let Some(notice @ Notice::Object(_)) = subscription.notice(state, &change)?
+                && is_due(state, &notice, true)?
+            {
+                echoes.push((revision, notice));
             }
         }
-        for Echo { delay, cursor, since } in &mut self.echoes {
-            if !cursor.has_more {
-                *since = revision_ago(*delay * LOOKBACK_DELAYS);
-            }
-            let since = state.0.compact_revision().max(*since);
-            for change in cursor.take(state, revision_ago(*delay))? {
-                let (event, previous) = &change;
-                let revision = event.revision();
-                let first = state.0.first_change_after(event.key(), since)?;
-                let follows_change = first.is_some_and(|first| first.revision() < revision);
-                let follows_listing = previous.is_some() && revision <= self.listed_through;
-                if (follows_change || follows_listing)
-                    && let Some(notice @ Notice::Object(_)) =
-                        self.subscription.notice(state, &change)?
-                    && is_due(state, &notice, true)?
-                {
-                    result.notices.push((revision, notice));
-                }
-            }
-        }
-        for cursor in self.echoes.iter().map(|echo| &echo.cursor).chain([&self.live]) {
-            result.has_more |= cursor.has_more;
-            result.has_gap |= cursor.has_gap;
-        }
-        Ok(result)
+        Ok(echoes)
     }
 }
 

@@ -1,7 +1,7 @@
 //! The bytes of a request's body as HTTP delivers them.
 
 use crate::error::{Code, Result};
-use crate::limits::BODY_IDLE_GRACE;
+use crate::limits::{BODY_IDLE_GRACE, DISCARD_TIMEOUT, DISCARDED_BYTES_MAX};
 use bytes::Bytes;
 use http::HeaderMap;
 use http::header::EXPECT;
@@ -56,6 +56,16 @@ impl RequestBody {
                 .because("Synod does not support HTTP trailers. Use aws-chunked.")),
             Some(Err(_)) => Err(Code::IncompleteBody
                 .because("The body ended early, or its HTTP framing is malformed.")),
+        }
+    }
+
+    /// Reads a small rest, so that the connection stays usable after a refusal.
+    pub(crate) async fn discard(&mut self) {
+        let is_small =
+            self.body.size_hint().upper().is_some_and(|rest| rest <= DISCARDED_BYTES_MAX);
+        if is_small && !self.has_ended {
+            let to_end = async { while let Ok(Some(_)) = self.next().await {} };
+            _ = timeout(DISCARD_TIMEOUT, to_end).await;
         }
     }
 

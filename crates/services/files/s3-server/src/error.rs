@@ -76,9 +76,11 @@ impl Code {
 
     /// An error with this code.
     pub(crate) fn because(self, message: impl Into<String>) -> Error {
-        Error { code: self, message: message.into(), headers: Vec::new() }
+        Error { code: self, message: message.into(), headers: Vec::new(), is_of_query_api: false }
     }
 }
+
+const STS_NAMESPACE: &str = r#" xmlns="https://sts.amazonaws.com/doc/2011-06-15/""#;
 
 /// Tells a client that its write may have been carried out.
 const OUTCOME: HeaderName = HeaderName::from_static("synod-outcome");
@@ -90,6 +92,7 @@ pub(crate) struct Error {
     pub(crate) message: String,
     /// The headers that the response needs beside the usual ones.
     pub(crate) headers: Vec<(HeaderName, String)>,
+    pub(crate) is_of_query_api: bool,
 }
 
 pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
@@ -98,6 +101,15 @@ impl Error {
     /// Refuses a feature by its name.
     pub(crate) fn unsupported(feature: impl std::fmt::Display) -> Self {
         Code::NotImplemented.because(format!("Synod does not support {feature}."))
+    }
+
+    pub(crate) fn is_unsupported(&self) -> bool {
+        self.code.cause() == Some(Cause::Unsupported)
+    }
+
+    /// Marks the refusal of a call of STS or IAM, whose clients expect another document.
+    pub(crate) fn of_query_api(self) -> Self {
+        Self { is_of_query_api: true, ..self }
     }
 
     /// Refuses the value of a header or parameter.
@@ -122,6 +134,15 @@ impl Error {
 
     /// The body of the response. `resource` is the path of the request.
     pub(crate) fn document(&self, resource: &str, request_id: &str) -> Document {
+        if self.is_of_query_api {
+            return Document::in_namespace("ErrorResponse", STS_NAMESPACE, |xml| {
+                xml.element("Error", |xml| {
+                    xml.text("Type", "Sender").text("Code", self.code.name());
+                    xml.text("Message", &self.message);
+                });
+                xml.text("RequestId", request_id);
+            });
+        }
         // SDKs do not recognize errors that have a namespace.
         Document::without_namespace("Error", |xml| {
             xml.text("Code", self.code.name()).text("Message", &self.message);

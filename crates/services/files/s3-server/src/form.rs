@@ -127,6 +127,9 @@ impl<'a> Form<'a> {
 
     /// Makes a request that of a put with the form's key, and with its fields in place of the object's headers.
     pub(crate) fn apply_to(&self, head: &mut Head) -> Result<()> {
+        if let Some(name) = self.fields.keys().find(|name| name.starts_with("x-minio-")) {
+            return Err(Error::unsupported(format_args!("MinIO's field {}", quoted(name))));
+        }
         let key = self.fields.get("key").filter(|it| !it.is_empty());
         head.key.clone_from(key.ok_or_else(|| {
             Code::InvalidArgument.because("The form needs a field named key before its file.")

@@ -29,6 +29,9 @@ const SIGNATURE_PARAMETERS: [&str; 6] = [
 pub(crate) const VERSION_2_PARAMETERS: [&str; 5] =
     ["AWSAccessKeyId", "Expires", "Signature", "content-md5", "content-type"];
 
+/// The only parameter that may be repeated.
+pub(crate) const EVENTS: &str = "events";
+
 /// The CRC-32 of no bytes. The SDK for JavaScript puts it into presigned URLs, whose body it does not know.
 const PLACEHOLDER_CHECKSUM: (&str, &str) = ("x-amz-checksum-crc32", "AAAAAA==");
 
@@ -45,6 +48,8 @@ pub(crate) struct Head {
     /// Empty for a request about a bucket.
     pub(crate) key: String,
     pub(crate) query: BTreeMap<String, String>,
+    /// All values of [`EVENTS`], in their order. `query` has the first.
+    pub(crate) events: Vec<String>,
     /// The headers, and the `x-amz-` parameters that replace headers in presigned URLs.
     pub(crate) headers: HeaderMap,
 }
@@ -63,13 +68,13 @@ impl Head {
             let message = "The path begins with two slashes. It must be /BUCKET/KEY.";
             return Err(Code::InvalidBucketName.because(message));
         }
-        let query = parse_query(parts.uri.query().unwrap_or_default())?;
+        let (query, events) = parse_query(parts.uri.query().unwrap_or_default())?;
         let headers = with_parameters(parts.headers.clone(), &query)?;
         let (method, bucket, key) = (parts.method.clone(), bucket.into(), key.into());
         let peer = parts.extensions.get::<Peer>();
         let is_encrypted = peer.is_some_and(|peer| peer.is_encrypted);
         let channel = channel_of(&parts.extensions);
-        Ok(Self { method, addressing, is_encrypted, channel, bucket, key, query, headers })
+        Ok(Self { method, addressing, is_encrypted, channel, bucket, key, query, events, headers })
     }
 
     /// Only for the URLs in a response, where a false claim misleads nobody but its sender.
@@ -169,23 +174,25 @@ fn not_utf8() -> Error {
     Code::InvalidURI.because("The URL is not percent-encoded UTF-8.")
 }
 
-fn parse_query(text: &str) -> Result<BTreeMap<String, String>> {
-    let mut query = BTreeMap::new();
-    for pair in text.split('&').filter(|pair| !pair.is_empty()) {
+fn parse_query(text: &str) -> Result<(BTreeMap<String, String>, Vec<String>)> {
+    let (mut query, mut events) = (BTreeMap::new(), Vec::new());
+    for (count, pair) in text.split('&').filter(|pair| !pair.is_empty()).enumerate() {
         let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
         let (name, value) =
             decode_component(name).zip(decode_component(value)).ok_or_else(not_utf8)?;
-        if query.contains_key(&name) {
+        if name == EVENTS {
+            events.push(value.clone());
+        } else if query.contains_key(&name) {
             let message = format!("The parameter {} is repeated. Send it once.", quoted(&name));
             return Err(Code::InvalidArgument.because(message));
         }
-        if query.len() == QUERY_PARAMETERS_MAX {
+        if count == QUERY_PARAMETERS_MAX {
             let message = format!("The query has more than {QUERY_PARAMETERS_MAX} parameters.");
             return Err(Code::InvalidArgument.because(message));
         }
-        query.insert(name, value);
+        query.entry(name).or_insert(value);
     }
-    Ok(query)
+    Ok((query, events))
 }
 
 fn with_parameters(mut headers: HeaderMap, query: &BTreeMap<String, String>) -> Result<HeaderMap> {

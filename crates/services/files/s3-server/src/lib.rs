@@ -36,6 +36,7 @@ mod declared;
 mod encoding;
 mod encryption;
 mod error;
+mod events;
 mod failures;
 mod form;
 mod head;

@@ -47,6 +47,15 @@ pub(crate) const CORS_RULES_MAX: usize = 100;
 /// How often a copy in progress sends a space. Clients time out after a minute of silence, some after 30 s.
 pub(crate) const COPY_KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
 
+/// How long a listener's response is silent at most, in seconds. Proxies end idle connections, and only a write finds a dead client.
+pub(crate) const LISTENER_KEEPALIVE_SECONDS_MAX: u64 = 10;
+
+/// How much of an unsupported request's body is read to keep its connection, in bytes. Settings and calls of other APIs are smaller.
+pub(crate) const DISCARDED_BYTES_MAX: u64 = 64 << 10;
+
+/// How long the refusal of an unsupported request waits for that body.
+pub(crate) const DISCARD_TIMEOUT: Duration = Duration::from_secs(1);
+
 /// How many characters of a client's text an error quotes. Responses and log lines stay short.
 pub(crate) const QUOTED_CHARS_MAX: usize = 100;
 

@@ -10,6 +10,7 @@ mod delete;
 mod expiry;
 mod get;
 mod list;
+mod listen;
 mod locks;
 pub(crate) mod post;
 mod put;
@@ -37,6 +38,7 @@ use synod_files_server::{
     Action, BucketChange, Files, Name, Object, ObjectChange, OpenObject, Refusal, Settings,
     VersionId,
 };
+use synod_frontend::ShutdownSignal;
 
 /// The owner of everything: rights belong to roles, not to buckets or objects.
 const OWNER: &str = "synod";
@@ -47,6 +49,7 @@ pub(crate) struct Call {
     pub(crate) access: Access,
     pub(crate) has_signed: bool,
     pub(crate) head: Head,
+    pub(crate) closing: ShutdownSignal,
 }
 
 impl Call {
@@ -124,6 +127,7 @@ pub(crate) async fn run(
         ListObjects => list::objects_v1(call).await,
         ListObjectsV2 => list::objects_v2(call).await,
         ListMultipartUploads => list::uploads(call).await,
+        ListenBucketNotification | ListenNotification => listen::events(call).await,
         GetBucketCors => cors::get(call).await,
         PutBucketCors => cors::put(call, payload).await,
         DeleteBucketCors => call.change_bucket(BucketChange::Cors(None)).await,

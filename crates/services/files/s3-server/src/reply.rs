@@ -11,6 +11,7 @@ use http::HeaderValue;
 use http::header::CONTENT_TYPE;
 use http_body::Frame;
 use http_body_util::StreamBody;
+use serde_json::json;
 use std::io;
 use std::time::Duration;
 use synod_frontend::{Outcome, RunningRequest};
@@ -31,7 +32,11 @@ impl Reply {
         let error = result.as_ref().err().cloned();
         let response = result.unwrap_or_else(|error| {
             let document = error.document(&self.path, &self.request_id);
+            // The response to `HEAD` has no body, so MinIO's clients look for the message in a header.
+            let message =
+                error.is_unsupported().then(|| ("x-minio-error-desc", error.message.clone()));
             Response::empty(error.code.status())
+                .with_headers(message)
                 .with_headers(error.headers)
                 .with_content(Content::Xml(document))
         });
@@ -53,6 +58,7 @@ impl Reply {
             }
             Content::Data(length, data) => streamed(self.download(length, data)),
             Content::Later(interval, work) => streamed(self.keep_waiting(interval, work)),
+            Content::Events { lines, names_error } => streamed(self.listen(lines, names_error)),
         };
         let mut response = http::Response::new(body);
         (*response.status_mut(), *response.headers_mut()) = (status, headers);
@@ -96,6 +102,29 @@ impl Reply {
         stream::iter([Bytes::from_static(DECLARATION.as_bytes())]).chain(rest).map(Ok)
     }
 
+    fn listen(
+        self,
+        lines: BoxStream<'static, Result<Bytes>>,
+        names_error: bool,
+    ) -> impl Stream<Item = io::Result<Bytes>> {
+        let mut listening = Listening { reply: Some(self), error: None };
+        let lines = lines.map(move |line| {
+            let line = line.unwrap_or_else(|error| {
+                let reason = format!("{}: {}", error.code.name(), error.message);
+                listening.error = Some(error);
+                let line = json!({ "Records": null, "Err": reason });
+                if names_error { format!("{line}\n").into() } else { Bytes::new() }
+            });
+            listening.count(line.len());
+            Ok(line)
+        });
+        lines.chain(stream::once(async {
+            // `hyper` drops what it has buffered when a body fails, and flushes when the body makes it wait.
+            tokio::task::yield_now().await;
+            Err(io::Error::other("the events have ended"))
+        }))
+    }
+
     fn end(self, error: Option<&Error>) {
         let Self { request_id, path, mut running } = self;
         let Some(error) = error else { return running.end(Outcome::Done) };
@@ -111,6 +140,28 @@ impl Reply {
             Code::InternalError | Code::ServiceUnavailable | Code::SlowDown => Outcome::Failed,
             _ => Outcome::Refused,
         });
+    }
+}
+
+/// Counts a listener's request when its response is dropped. A client that leaves is its regular end.
+struct Listening {
+    reply: Option<Reply>,
+    error: Option<Error>,
+}
+
+impl Listening {
+    fn count(&mut self, bytes: usize) {
+        if let Some(reply) = &mut self.reply {
+            reply.running.entry.whole.sent_bytes += bytes as u64;
+        }
+    }
+}
+
+impl Drop for Listening {
+    fn drop(&mut self) {
+        if let Some(reply) = self.reply.take() {
+            reply.end(self.error.as_ref());
+        }
     }
 }
 

@@ -27,6 +27,12 @@ pub(crate) enum Content {
     Data(u64, BoxStream<'static, Result<Bytes>>),
     /// The result of work that takes long. Spaces at this interval keep the client waiting, and an error follows the status 200.
     Later(Duration, BoxFuture<'static, Result<Document>>),
+    /// Lines of JSON that end only with an error, which breaks the connection: after a regular end, clients reconnect silently and
+    /// miss events. If it `names_error`, a last line has the reason.
+    Events {
+        lines: BoxStream<'static, Result<Bytes>>,
+        names_error: bool,
+    },
 }
 
 impl Response {

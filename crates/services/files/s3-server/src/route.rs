@@ -1,5 +1,6 @@
 //! Which operation a request selects, by its method, path, query and headers.
 
+mod other_apis;
 mod support;
 #[cfg(test)]
 mod tests;
@@ -7,15 +8,15 @@ mod unsupported;
 
 pub(crate) use support::check_support;
 
-use crate::error::{Code, Error, Result};
-use crate::head::Head;
+use crate::error::{Code, Error, Result, quoted};
+use crate::head::{EVENTS, Head};
 
 /// The header that makes a put a copy.
 pub(crate) const COPY_SOURCE: &str = "x-amz-copy-source";
 
 macro_rules! operations {
     ($($name:ident)+) => {
-        /// The operations that Synod supports, named as in AWS's API.
+        /// The operations that Synod supports, named as in AWS's or MinIO's API.
         #[derive(Clone, Copy, PartialEq, Eq, Debug)]
         pub(crate) enum Operation {
             $($name,)+
@@ -44,6 +45,7 @@ operations! {
     GetObjectRetention PutObjectRetention GetObjectLegalHold PutObjectLegalHold
     PutObject PostObject GetObject HeadObject CopyObject DeleteObject DeleteObjects
     CreateMultipartUpload UploadPart UploadPartCopy CompleteMultipartUpload AbortMultipartUpload ListParts ListMultipartUploads
+    ListenBucketNotification ListenNotification
 }
 
 /// The parameters that select a supported operation.
@@ -76,7 +78,10 @@ impl Operation {
             // The query is that of the request that the browser asks about.
             return Ok(Self::Preflight);
         }
-        let mut selectors = head.query.keys().map(String::as_str).filter(|name| is_selector(name));
+        other_apis::check(head)?;
+        // In a link to an object, `events` is a parameter like any other.
+        let selects = |name: &&str| is_selector(name) || (*name == EVENTS && head.key.is_empty());
+        let mut selectors = head.query.keys().map(String::as_str).filter(selects);
         let selector = selectors.next().unwrap_or_default();
         if let Some(other) = selectors.next() {
             let message = format!(
@@ -85,6 +90,7 @@ impl Operation {
             return Err(Code::InvalidArgument.because(message));
         }
         let operation = match (head.bucket.as_str(), head.key.as_str()) {
+            ("", _) if (method, selector) == ("GET", EVENTS) => Some(Self::ListenNotification),
             ("", _) => (method == "GET" && selector.is_empty()).then_some(Self::ListBuckets),
             (_, "") => Self::of_bucket(method, selector),
             _ => Self::of_object(method, selector, head.headers.contains_key(COPY_SOURCE)),
@@ -100,6 +106,7 @@ impl Operation {
             ("GET", "") => Self::ListObjects,
             ("GET", "list-type") => Self::ListObjectsV2,
             ("GET", "uploads") => Self::ListMultipartUploads,
+            ("GET", EVENTS) => Self::ListenBucketNotification,
             ("POST", "delete") => Self::DeleteObjects,
             ("GET", "cors") => Self::GetBucketCors,
             ("PUT", "cors") => Self::PutBucketCors,
@@ -167,8 +174,11 @@ pub(crate) fn is_selector(name: &str) -> bool {
 
 fn refusal(head: &Head, selector: &str) -> Error {
     match unsupported::operation(head, selector) {
-        Some(name) if selector == "notification" => Error::unsupported(format_args!("the operation {name} (`synod topic create --follow` publishes events)")),
+        Some(name) if selector == "notification" => Error::unsupported(format_args!("the operation {name} (use `mc watch`, or a change feed: `synod topic create --follow`)")),
         Some(name) => Error::unsupported(format_args!("the operation {name}")),
+        None if selector.is_empty() && let Some(name) = support::unknown_parameter(head) => {
+            Error::unsupported(format_args!("the parameter {}", quoted(name)))
+        }
         None if head.bucket.is_empty() => Code::MethodNotAllowed.because(
             "The path names no bucket. If the bucket is in the host name, start the nodes with --s3-domains.",
         ),

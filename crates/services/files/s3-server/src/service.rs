@@ -3,7 +3,7 @@
 use crate::ambiguity;
 use crate::authentication::{Sender, authenticate};
 use crate::body::RequestBody;
-use crate::error::{Code, Result};
+use crate::error::{Code, Error, Result};
 use crate::form::{Fields, Form};
 use crate::head::Head;
 use crate::health;
@@ -52,8 +52,18 @@ struct User<'a> {
 
 impl User<'_> {
     /// Notes who it is, and holds the request and its body to the user's limits.
-    async fn await_turn(&mut self, access: &Access, body: &mut RequestBody) -> Result<()> {
+    async fn await_turn(
+        &mut self,
+        operation: Operation,
+        access: &Access,
+        body: &mut RequestBody,
+    ) -> Result<()> {
         self.access = Some(access.clone());
+        // Terraform and others use an object as their lock.
+        if matches!(operation, Operation::DeleteObject | Operation::AbortMultipartUpload) {
+            self.throttle.admit_release(access).await;
+            return Ok(());
+        }
         let admitted = self.throttle.admit(access, 0, WAIT_MAX).await;
         admitted.map_err(|reason| Code::SlowDown.because(reason.to_string()))?;
         body.pace(&self.throttle);
@@ -112,6 +122,9 @@ impl Service {
             }
         });
         let result = reply.running.measure(work).await;
+        if result.as_ref().is_err_and(Error::is_unsupported) {
+            body.discard().await;
+        }
         user.access.inspect(|access| reply.running.entry.set_user(access));
         user.throttle.report_to(&mut reply.running);
         let mut response = reply.send(result);
@@ -146,13 +159,13 @@ impl Service {
         *cors = cors_headers(&self.files, &head).await?;
         if operation != Operation::PostObject {
             let (call, chain) = self.admit(operation, parts, head, None, cors).await?;
-            user.await_turn(&call.access, body).await?;
+            user.await_turn(operation, &call.access, body).await?;
             return operations::run(operation, &call, Payload::new(&call.head, body, chain)?).await;
         }
         let mut form = Form::read(&head, body).await?;
         form.apply_to(&mut head)?;
         let (call, _) = self.admit(operation, parts, head, Some(&form.fields), cors).await?;
-        user.await_turn(&call.access, form.body()).await?;
+        user.await_turn(operation, &call.access, form.body()).await?;
         operations::post::object(&call, form).await
     }
 
@@ -179,6 +192,7 @@ impl Service {
             return Err(forbidden());
         }
         ambiguity::check(&self.files, &access, &head).await?;
-        Ok((Call { files: self.files.clone(), access, has_signed, head }, chain))
+        let (files, closing) = (self.files.clone(), self.frontend.closing.clone());
+        Ok((Call { files, access, has_signed, head, closing }, chain))
     }
 }

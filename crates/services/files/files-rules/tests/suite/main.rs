@@ -4,7 +4,9 @@
 
 mod common;
 mod compare;
+mod concat;
 mod definitions;
+mod follower;
 mod format;
 mod lifecycle;
 mod list;
@@ -12,6 +14,10 @@ mod locks;
 mod multipart;
 mod outcomes;
 mod owners;
+mod policy_elements;
+mod reported_settings;
 mod rights;
+mod sharers;
+mod times;
 mod tree;
 mod versions;

@@ -122,7 +122,9 @@ fn what_is_not_known_of_a_channel_allows_nothing_and_escapes_no_denial() {
         let is_denied = |source| needs(&denying, source, None, &get).is_none();
         assert_eq!(sources.map(is_denied), [inside, outside, true], "{condition}");
         assert!(!is_denied(Source::Node));
-        assert_eq!(allowed(&denying, &get), "", "a caller without a channel");
+        for group in [&allowing, &denying] {
+            assert_eq!(allowed(group, &get), "root", "work without a channel");
+        }
     }
 }
 
@@ -217,6 +219,7 @@ fn what_a_policy_cannot_have_is_named() {
         ("Condition", json!({"Bool": {"aws:SecureTransport": "yes"}}), "yes"),
         ("Condition", json!({"Bool": {"aws:SecureTransport": []}}), "true or false"),
         ("Condition", json!({"StringNotLike": {}}), "must name"),
+        ("Condition", json!({"StringLike": null}), "must name"),
         ("Principal", json!({"AWS": "${aws:username}"}), "variables"),
         ("Condition", json!({"StringEquals": {"aws:Referer": "a"}}), "aws:Referer"),
         ("Action", json!("s3:GetObjectTorrent"), "s3:GetObjectTorrent"),

@@ -3,6 +3,7 @@
 //! # Invariants
 //! - A header that asks for something is refused wherever S3 would act on it and Synod does not.
 //! - A write with an `x-amz-` header that is not listed here is refused, so that a feature that S3 gains is never ignored.
+//! - A parameter that is not listed here may select another operation, so its request is never taken for a listing or a write.
 
 use super::Operation::{self, *};
 use super::SELECTORS;
@@ -50,6 +51,10 @@ const LIST_PARAMETERS: [&str; 9] = [
     "version-id-marker",
 ];
 
+/// The other parameters of listings without a selector. Web pages add `_` to get past caches, and MinIO's clients `metadata`.
+const PLAIN_LIST_PARAMETERS: [&str; 7] =
+    ["_", "allow-unordered", "bucket-region", "fetch-owner", "max-buckets", "max-keys", "metadata"];
+
 /// Refuses what the request asks for and its operation would not do.
 pub(crate) fn check_support(operation: Operation, head: &Head) -> Result<()> {
     if operation == Preflight {
@@ -59,7 +64,32 @@ pub(crate) fn check_support(operation: Operation, head: &Head) -> Result<()> {
     head.query.iter().try_for_each(|(name, value)| check_parameter(operation, head, name, value))
 }
 
+/// A parameter that may select an operation that Synod does not know.
+pub(super) fn unknown_parameter(head: &Head) -> Option<&str> {
+    let is_known = |name: &str| {
+        is_amz(name)
+            || VERSION_2_PARAMETERS.contains(&name)
+            || ["partNumber", "versionId", "x-id"].contains(&name)
+    };
+    head.query.keys().map(String::as_str).find(|name| !is_known(name))
+}
+
+/// Whether a header asks MinIO for something other than the operation, such as to delete a prefix or to unpack an archive.
+fn is_minio_extension(head: &Head, name: &str) -> bool {
+    let asks = match name {
+        "x-minio-extract" => true,
+        "x-amz-meta-snowball-auto-extract" => head.method == http::Method::PUT,
+        // The creation of a bucket that exists succeeds anyway.
+        "x-minio-force-create" => false,
+        _ => name.starts_with("x-minio-") && !head.method.is_safe(),
+    };
+    asks && head.header(name) != Ok(Some("false"))
+}
+
 fn check_header(operation: Operation, head: &Head, name: &str) -> Result<()> {
+    if is_minio_extension(head, name) {
+        return Err(Error::unsupported(format_args!("MinIO's header {}", quoted(name))));
+    }
     if name.strip_prefix(AMZ).is_some_and(|name| is_ignored(operation, name)) {
         return Ok(());
     }
@@ -184,6 +214,14 @@ fn check_parameter(operation: Operation, head: &Head, name: &str, value: &str) -
         "partNumber" => matches!(operation, GetObject | HeadObject | UploadPart | UploadPartCopy),
         "x-id" => true,
         _ if is_amz(name) || SELECTORS.contains(&name) => true,
+        _ if matches!(operation, ListBuckets | ListObjects) => {
+            LIST_PARAMETERS.contains(&name) || PLAIN_LIST_PARAMETERS.contains(&name)
+        }
+        "events" | "suffix"
+            if matches!(operation, ListenBucketNotification | ListenNotification) =>
+        {
+            true
+        }
         // Links have parameters for caches and statistics. Those that select an operation have no value.
         _ => head.method.is_safe() && (!value.is_empty() || LIST_PARAMETERS.contains(&name)),
     };

@@ -21,6 +21,10 @@ fn requests_of_real_clients_select_their_operation() {
         ("GET /b/k?versionId=null&cache=7", GetObject),
         ("PUT /b/k?partNumber=1&uploadId=a", UploadPart),
         ("OPTIONS /b/k?uploads&acl", Preflight),
+        ("GET /b/?events=a&events=b&ping=10&prefix=&suffix=", ListenBucketNotification),
+        ("GET /?events=a", ListenNotification),
+        ("GET /b/k?events=1", GetObject),
+        ("GET /minio/admin/notes", GetObject),
     ] {
         let defaults = [("x-amz-acl", "private"), ("x-amz-storage-class", "STANDARD")];
         assert_eq!(route(line, &defaults), Ok(operation), "{line}");
@@ -40,6 +44,15 @@ fn unsupported_operations_and_parameters_are_refused_by_name() {
         ("PUT /b/k?future", "future"),
         ("DELETE /b?future=1", "future"),
         ("GET /b/k?future", "future"),
+        ("GET /b?future=1", "future"),
+        ("GET /?future=1", "future"),
+        ("POST /b/k?future", "future"),
+        ("GET /b?replication-metrics=2", "ReplicationMetrics"),
+        ("GET /b/k?lambdaArn=a", "Lambda"),
+        ("GET /minio/admin/v3/info?metrics=false", "mc admin"),
+        ("PUT /minio/admin/v3/config", "mc admin"),
+        ("GET /minio/v2/metrics/cluster", "metrics"),
+        ("GET /?Action=GetCallerIdentity", "STS"),
         ("PUT /b/k?partNumber=1", "partNumber"),
         ("PUT /b/k?versionId=3", "versionId"),
         ("PUT /b/k?x-amz-grant-read=a", "x-amz-grant-read"),
@@ -71,6 +84,9 @@ fn unsupported_headers_and_conditions_are_refused_by_name() {
         ("POST /b/k?uploads", "if-none-match", "*"),
         ("GET /b/k", "x-amz-expected-bucket-owner", "1"),
         ("PUT /b/k", "x-amz-future", "1"),
+        ("DELETE /b/k", "x-minio-force-delete", "true"),
+        ("GET /b?list-type=2&prefix=a.zip/", "x-minio-extract", "true"),
+        ("PUT /b/k", "x-amz-meta-snowball-auto-extract", "true"),
         ("PUT /b/k?acl", "x-amz-grant-write", "id=a"),
     ] {
         let error = route(line, &[(name, value)]).unwrap_err();

@@ -1,4 +1,4 @@
-//! The names of S3's operations that Synod lacks, for the errors that refuse them.
+//! The names of S3's and MinIO's operations that Synod lacks, for the errors that refuse them.
 
 use crate::head::Head;
 
@@ -25,8 +25,16 @@ const OBJECT_SETTINGS: [(&str, &str); 2] =
     [("annotation", "ObjectAnnotation"), ("torrent", "ObjectTorrent")];
 
 /// Parameters that select one operation, and its name.
-const OTHERS: [(&str, &str); 4] = [
+const OTHERS: [(&str, &str); 12] = [
+    ("lambdaArn", "GetObjectLambda"),
+    ("minio-inventory", "BucketInventory"),
+    ("qos", "BucketQOS"),
+    ("qos-metrics", "GetBucketQOSMetrics"),
     ("renameObject", "RenameObject"),
+    ("replication-check", "ValidateBucketReplicationCreds"),
+    ("replication-metrics", "GetBucketReplicationMetrics"),
+    ("replication-reset", "ResetBucketReplicationStart"),
+    ("replication-reset-status", "ResetBucketReplicationStatus"),
     ("restore", "RestoreObject"),
     ("select", "SelectObjectContent"),
     ("session", "CreateSession"),

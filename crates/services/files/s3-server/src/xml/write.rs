@@ -16,15 +16,22 @@ pub(crate) struct Document(String);
 impl Document {
     /// A root in S3's namespace.
     pub(crate) fn new(root: &'static str, content: impl FnOnce(&mut Writer)) -> Self {
+        Self::in_namespace(root, NAMESPACE, content)
+    }
+
+    /// `namespace` is the whole attribute, after a space.
+    pub(crate) fn in_namespace(
+        root: &'static str,
+        namespace: &'static str,
+        content: impl FnOnce(&mut Writer),
+    ) -> Self {
         let mut writer = Writer(String::new());
-        writer.element_with(root, NAMESPACE, content);
+        writer.element_with(root, namespace, content);
         Self(writer.0)
     }
 
     pub(crate) fn without_namespace(root: &'static str, content: impl FnOnce(&mut Writer)) -> Self {
-        let mut writer = Writer(String::new());
-        writer.element(root, content);
-        Self(writer.0)
+        Self::in_namespace(root, "", content)
     }
 
     /// A root in S3's namespace with one child.
