@@ -287,13 +287,15 @@ pub enum Source {
     Client(Channel),
     /// A node, for itself or for a client whose rights it has checked.
     Node,
+    /// Work for a user that no client has begun. A statement with a condition on the address or on TLS does not apply to it.
+    Background,
 }
 
 impl Source {
-    fn channel(self) -> Channel {
+    fn channel(self) -> Option<Channel> {
         match self {
-            Self::Client(channel) => channel,
-            Self::Node => Channel::default(),
+            Self::Client(channel) => Some(channel),
+            Self::Node | Self::Background => None,
         }
     }
 }
@@ -305,8 +307,7 @@ struct Guards {
 }
 
 impl State {
-    /// Like [`State::needs_from`], for work that outlives its client's connection. Every condition on the address or on TLS counts
-    /// against the caller.
+    /// Like [`State::needs_from`], for [`Source::Background`].
     ///
     /// # Errors
     /// The state cannot be read.
@@ -315,7 +316,7 @@ impl State {
         rights: impl IntoIterator<Item = &'a Right>,
         caller: Principal<'_>,
     ) -> Result<Option<Vec<Need>>, Error> {
-        self.needs_from(Source::Client(Channel::default()), rights, caller)
+        self.needs_from(Source::Background, rights, caller)
     }
 
     /// What the caller's roles must meet for a request; `None` if a policy denies it. Needs nothing if all of it is public.

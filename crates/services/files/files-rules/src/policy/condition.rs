@@ -15,7 +15,8 @@ pub(super) const USER_VARIABLE: &str = "${aws:username}";
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Requester<'a> {
     pub(crate) user: Option<&'a str>,
-    pub(crate) channel: Channel,
+    /// `None` if no client has sent the request.
+    pub(crate) channel: Option<Channel>,
     /// Whether a node takes a step for itself, or for a client whose rights it has checked.
     pub(crate) is_node: bool,
 }
@@ -124,7 +125,7 @@ pub(super) enum Quantifier {
 
 impl Condition {
     pub(super) fn evaluate(&self, requester: Requester<'_>, facts: Facts<'_>) -> Truth {
-        let Channel { address, has_tls } = requester.channel;
+        let Channel { address, has_tls } = requester.channel.unwrap_or_default();
         match self {
             Self::Listing(key, test) => {
                 let text = match key {
@@ -147,6 +148,7 @@ impl Condition {
                 }
             },
             Self::User(test) => test.of_optional(requester, requester.user),
+            Self::Address { .. } | Self::Tls(_) if requester.channel.is_none() => Truth::False,
             Self::Address { networks, is_negated } => {
                 let is_listed = |address| networks.iter().any(|network| network.contains(address));
                 Truth::of(address.map(|address| is_listed(address) != *is_negated))
