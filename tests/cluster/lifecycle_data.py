@@ -1121,7 +1121,8 @@ class TableStreams(Kind):
         eventually(lambda: self.client().call("DeleteTable", TableName=self.table))
         for topic in self.cluster.read("topic", "list"):
             if topic["name"].startswith(f"__dynamodb.{self.table}."):
-                self.cluster.run("topic", "delete", topic["name"])
+                # It is refused until the stream has ended.
+                eventually(lambda: self.cluster.run("topic", "delete", topic["name"]))
         self.streams = {}
 
 

@@ -147,6 +147,26 @@ def test_removals_and_a_deleted_table(run: Run) -> None:
         assert events(cluster, "changes", 6)[4:] == ["INSERT new", "INSERT newer"]
 
 
+def test_a_feed_of_a_recreated_table_continues_the_sequence_numbers(run: Run) -> None:
+    """A consumer that skips what it has seen, by id or by number, gets the items of the new table."""
+    with run.cluster("--test-cluster", ports=PORTS, size=1, user=None) as cluster:
+        client, records = dynamo(cluster), []
+        for alterations in (1, 0):
+            client.create("stock", "id:S")
+            for _ in range(alterations):
+                client.call("UpdateTimeToLive", TableName="stock",
+                            TimeToLiveSpecification={"Enabled": True, "AttributeName": "expires"})
+            cluster.run("topic", "create", "changes", FOLLOW)
+            client.put("stock", item(id="a"))
+            records.append(json.loads(await_messages(cluster, "changes", 1)[0].value or ""))
+            cluster.run("topic", "delete", "changes")
+            client.call("DeleteTable", TableName="stock")
+            cluster.run("cluster", "clock", "step", "2s")
+        old, new = records
+        assert old["eventID"] != new["eventID"]
+        assert int(old["dynamodb"]["SequenceNumber"]) < int(new["dynamodb"]["SequenceNumber"])
+
+
 def test_a_feed_needs_the_right_to_read(run: Run) -> None:
     with run.cluster(ports=PORTS) as cluster:
         cluster.enable_authentication()

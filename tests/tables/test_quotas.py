@@ -12,8 +12,9 @@ from tests.harness.run import Run
 from tests.harness.s3 import KIB
 from tests.streams.test_quotas import quota_findings
 from tests.streams.test_rights import expect_audited
-from tests.tables.client import Dynamo, Refused, item
+from tests.tables.client import Dynamo, Refused, dynamo, item
 from tests.tables.test_rights import outcome, user
+from tests.tables.test_streams import DISABLED, create, events
 
 QUOTA_BYTES = 100 * KIB
 FULL, OWNER = "LimitExceededException", ("ann", "ann")
@@ -87,3 +88,29 @@ def test_quota_of_a_table(run: Run) -> None:
         assert cluster.read("table", "quota", "orders", "0")["quota_bytes"] is None
         client.put("orders", item(id="new"))
         client.call("DeleteTable", **TABLE)
+
+
+def test_a_stream_counts_towards_the_quota(run: Run) -> None:
+    """Also after it is disabled, until its records expire. It gets every change, and deletions go on."""
+    with run.cluster("--test-cluster", ports=("dynamodb",), size=1, user=None) as cluster:
+        client = dynamo(cluster)
+        stream = create(client, "orders")
+        cluster.run("table", "quota", "orders", "100KiB")
+        written: list[int] = []
+
+        def is_refused() -> bool:
+            result = outcome(client, "PutItem", **TABLE, Item=item(id="0", n=len(written), text="x" * 10 * KIB))
+            if result == "done":
+                written.append(len(written))
+            return result == FULL
+
+        wait_for("a refusal", is_refused)
+        eventually(lambda: expect(quota_findings(cluster, "table-nearly-full") == ["table orders"], "no warning"))
+        client.call("DeleteItem", **TABLE, Key=KEY)
+        client.call("UpdateTable", **TABLE, **DISABLED)
+        assert events(stream.read()) == ["INSERT 0", *["MODIFY 0"] * (len(written) - 1), "REMOVE 0"]
+        [topic] = cluster.read("topic", "list")
+        assert cluster.read("table", "quota", "orders")["bytes"] == topic["bytes"] >= QUOTA_BYTES
+        assert is_refused()
+        cluster.run("cluster", "clock", "step", "25h")
+        wait_for("space after the records have expired", lambda: not is_refused())

@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import dataclasses
+import json
 import time
 from typing import Any
 
@@ -9,12 +10,15 @@ import pytest
 
 from tests.harness.checks import eventually, expect, wait_for
 from tests.harness.run import Run
+from tests.streams.installs import library
 from tests.streams.test_rights import expect_audited
+from tests.streams.test_topics import admin, only_result
 from tests.tables.cases import NOT_FOUND, Cases, check, outcome
 from tests.tables.client import Dynamo, Item, Refused, dynamo, item, schema
 from tests.tables.shards import await_spread, begin_split, describe, expect_same
 from tests.tables.test_feeds import writing
 from tests.tables.test_rights import DENIED, user
+from tests.transactions.topics import await_messages, expect_refusal, place
 
 BOTH = "NEW_AND_OLD_IMAGES"
 IMAGES = {"KEYS_ONLY": (), "NEW_IMAGE": ("NewImage",), "OLD_IMAGE": ("OldImage",), BOTH: ("NewImage", "OldImage")}
@@ -88,7 +92,7 @@ def fields(c: Cases) -> None:
         records = stream.await_records(3)
         c.equal("different ids", len({it.pop("eventID") for it in records}), 3)
         numbers = [it["dynamodb"].pop("SequenceNumber") for it in records]
-        c.equal(numbers, [sorted(set(numbers), key=int), {len(it) for it in numbers}], [numbers, {21}])
+        c.equal(numbers, [sorted(set(numbers), key=int), {len(it) for it in numbers}], [numbers, {37}])
         times = [it["dynamodb"].pop("ApproximateCreationDateTime") for it in records]
         c.equal("the time is in seconds", all(abs(it - time.time()) < 86_400 for it in times), True)
         c.equal(view, records, [
@@ -137,6 +141,27 @@ def iterators(c: Cases) -> None:
               SequenceNumber=start, **request)
     c.refuses("GetRecords", {"Limit": 0}, {"Limit": 1001}, *({"ShardIterator": it} for it in (
         "", stream.arn, f"{stream.arn}|-1", f"{stream.arn}|{2**63 - 1}")), ShardIterator=latest, TableName=None)
+
+
+def scopes(c: Cases) -> None:
+    """The same change has another id and another position in each table, in each stream, and in each incarnation."""
+    other = f"{c.table}-other"
+    streams = [create(c.client, c.table), create(c.client, other)]
+    c.call("TransactWriteItems", TransactItems=[{"Put": {"TableName": it, "Item": item(id="a")}}
+                                                for it in (c.table, other)])
+    c.call("UpdateTable", **DISABLED)
+    streams.append(enable(c.client, c.table))
+    c.put(item(id="a", v="x"))
+    deleted = c.call("DeleteTable")["TableDescription"]
+    c.equal("the stream of the deleted table", deleted["LatestStreamArn"], streams[-1].arn)
+    streams.append(create(c.client, c.table))
+    c.put(item(id="a"))
+    records = [it.await_records(1)[0] for it in streams]
+    c.equal("different ids", len({it["eventID"] for it in records}), len(streams))
+    *foreign, own = (it["dynamodb"]["SequenceNumber"] for it in records)
+    c.equal("a later stream has greater numbers", max(foreign) < own, True)
+    c.refuses("GetShardIterator", *({"SequenceNumber": it} for it in foreign), **streams[-1].shard(),
+              ShardIteratorType="AFTER_SEQUENCE_NUMBER", TableName=None)
 
 
 def lifecycle(c: Cases) -> None:
@@ -219,7 +244,7 @@ def racing_enablers(c: Cases) -> None:
 
 def test_operations(run: Run) -> None:
     """Records have DynamoDB's fields. Iterators begin where they should, and a stream ends with its last change."""
-    check(run, fields, expiry, iterators, lifecycle, racing_creators, racing_enablers)
+    check(run, fields, expiry, iterators, scopes, lifecycle, racing_creators, racing_enablers)
 
 
 def test_each_change_once_and_in_order(run: Run) -> None:
@@ -276,6 +301,66 @@ def test_rights(run: Run) -> None:
             cluster.is_refused("topic", "delete", topic["name"], user=("topics", "topics"))
         cluster.run("role", "revoke-permission", "reader", "--table=orders")
         assert outcome(clients["reader"], "GetRecords", **requests["GetRecords"]) == DENIED
+
+
+def test_a_stream_stores_only_its_view(run: Run) -> None:
+    with run.cluster(ports=("dynamodb", "kafka"), size=1, user=None) as cluster:
+        client = dynamo(cluster)
+        for view, shown in IMAGES.items():
+            create(client, view, view)
+            for value in "xy":
+                client.put(view, item(id="a", v=value))
+            [topic] = (it["name"] for it in cluster.read("topic", "list") if f".{view}." in it["name"])
+            stored = json.loads(await_messages(cluster, topic, 2)[1].value or "")["dynamodb"]
+            assert tuple(it for it in stored if it.endswith("Image")) == shown
+
+
+def abort_a_transaction(brokers: str, topic: str) -> None:
+    """The topic refuses its message, but gets its marker."""
+    kafka = library("confluent_kafka")
+    producer = kafka.Producer({"bootstrap.servers": brokers, "transactional.id": "stray", "log_level": 0})
+    producer.init_transactions()
+    producer.begin_transaction()
+    producer.produce(topic, b"stray")
+    with pytest.raises(kafka.KafkaException):
+        producer.commit_transaction()
+    producer.abort_transaction()
+
+
+def test_commands_for_topics_leave_a_stream_alone(run: Run) -> None:
+    """Not even an administrator's. Only a stream that has ended can be deleted."""
+    with run.cluster(ports=("dynamodb", "kafka"), size=1, user=None) as cluster:
+        client, kafka, calls = dynamo(cluster), admin(cluster.brokers()), library("confluent_kafka.admin")
+        stream = create(client, "orders")
+        client.put("orders", item(id="first"))
+        stream.await_records(1)
+        [topic] = (it["name"] for it in cluster.read("topic", "list"))
+        next_topic = topic.removesuffix("1") + "2"
+        assert only_result(kafka.describe_topics(library("confluent_kafka").TopicCollection([topic]))).is_internal
+
+        retention = calls.ConfigEntry("retention.ms", "1", incremental_operation=calls.AlterConfigOpType.SET)
+        for futures in (kafka.delete_topics([topic]), kafka.delete_records([place(topic, 0, 1)]),
+                        kafka.incremental_alter_configs([calls.ConfigResource("topic", topic,
+                                                                              incremental_configs=[retention])]),
+                        kafka.create_topics([calls.NewTopic(next_topic, 1)])):
+            with pytest.raises(library("confluent_kafka").KafkaException, match="TOPIC_EXCEPTION"):
+                only_result(futures)
+        for words in (["delete", topic], ["stop", topic], ["quota", topic, "1KiB"]):
+            expect_refusal(cluster, "stores the stream of a table", "topic", *words)
+        expect_refusal(cluster, "reserved", "topic", "create", next_topic, "--follow=table://orders")
+        (cluster.directory / "next.toml").write_text(f'[[topic]]\nname = "{next_topic}"\n')
+        expect_refusal(cluster, "reserved", "apply", "next.toml")
+        cluster.run("backup", "create", "backups")
+        expect_refusal(cluster, "reserved", "backup", "restore", "backups", f"--topic={topic}", f"--as={next_topic}")
+        abort_a_transaction(cluster.brokers(), topic)
+        client.put("orders", item(id="second"))
+        assert events(stream.await_records(2)) == ["INSERT first", "INSERT second"]
+
+        client.call("UpdateTable", TableName="orders", **DISABLED)
+        expect_refusal(cluster, "stores the stream of a table", "topic", "resume", topic, "--from-now")
+        enable(client, "orders")
+        cluster.run("topic", "delete", topic)
+        assert outcome(client, "DescribeStream", StreamArn=stream.arn) == NOT_FOUND
 
 
 def test_records_and_ended_streams_expire(run: Run) -> None:

@@ -10,7 +10,7 @@ import pytest
 
 from synod import Client, Commit, Unavailable, Unknown
 from tests.cluster.lifecycle_clocks import await_finding
-from tests.files.buckets import Bucket
+from tests.files.buckets import Bucket, conditional, statement
 from tests.hadoop.webhdfs import WebHdfs
 from tests.harness.checks import eventually, expect, in_parallel, wait_for
 from tests.harness.cluster import BUCKET, CLIENT_PORT, ROOT_USER, WEBHDFS_PORT, ZOOKEEPER_PORT, Cluster
@@ -123,8 +123,9 @@ def test_objects(run: Run) -> None:
             ("new/v", "ObjectRemoved:Delete", version),
             ("new/old", "ObjectRemoved:DeleteMarkerCreated", marker),
         ]
+        epoch = found[0].event["s3"]["object"]["sequencer"][:8]
         assert found[1].event["s3"]["object"] == {
-            "key": urllib.parse.quote_plus(name, "/"), "size": 5, "sequencer": f"{found[1].revision:024X}",
+            "key": urllib.parse.quote_plus(name, "/"), "size": 5, "sequencer": f"{epoch}{found[1].revision:016X}",
             "eTag": json.loads(shop.request("HEAD", name).headers["etag"])}
         assert [it.value is None for it in await_messages(cluster, "names", 2)] == [False, True]
         cluster.run("topic", "stop", "uploads")
@@ -187,6 +188,59 @@ def test_a_feed_stops_with_the_right_of_its_user(run: Run) -> None:
         await_stop(cluster, "ann.team", "its key space or table was deleted")
         audit = "".join(it.read_text() for it in cluster.directory.glob("*/audit.log"))
         assert "CreateFeed" in audit and "s3://files/a/" in audit and "key_space_password" not in audit
+
+
+DECLARED = """
+[[bucket]]
+name = "shop"
+
+[[feed]]
+name = "{}"
+source = "s3://shop/"
+"""
+
+
+@pytest.mark.parametrize("has_tls", [False, True], ids=["plain", "tls"])
+def test_a_feed_keeps_the_channel_of_its_creator(run: Run, has_tls: bool) -> None:
+    """A condition on TLS or on the address stops it only if its creator would be refused, and never a node's feed."""
+    with run.cluster(ports=("s3",), size=1, has_tls=has_tls) as cluster:
+        for name in ("of-node", "declared"):
+            (cluster.directory / f"{name}.toml").write_text(DECLARED.format(name))
+        cluster.run("apply", "declared.toml")
+        cluster.enable_authentication()
+        cluster.run("topic", "create", "created", "--follow=s3://shop/")
+        cluster.stop("n1")
+        cluster.launch("n1", cluster.synod, f"--apply={cluster.directory / 'of-node.toml'}")
+        cluster.await_ready("n1")
+        shop = Bucket(cluster.gateway("n1"), "shop")
+
+        def deny_listing(condition: dict[str, object]) -> None:
+            denial = conditional(statement("Deny", "*", "s3:ListBucket", "shop"), condition)
+            shop.try_policy(denial).expect(204, "a policy")
+
+        of_clients = ("created", "declared")
+        from_elsewhere: dict[str, object] = {"NotIpAddress": {"aws:SourceIp": "127.0.0.0/8"}}
+        cases: list[tuple[dict[str, object], bool]] = [
+            (from_elsewhere, True),
+            ({"NotIpAddress": {"aws:SourceIp": "192.0.2.0/24"}}, False),
+            ({"Bool": {"aws:SecureTransport": "false"}}, has_tls)]
+        for count, (condition, is_met) in enumerate(cases, 1):
+            deny_listing(condition)
+            shop.put(str(count), b"")
+            await_count(cluster, "of-node", count)
+            if not is_met:
+                for topic in of_clients:
+                    await_stop(cluster, topic, "its user lacks")
+                    assert cluster.read("topic", "describe", topic)["messages"] == count - 1
+                    expect_refusal(cluster, "every reader", "topic", "resume", topic)
+                deny_listing(from_elsewhere)
+                for topic in of_clients:
+                    cluster.run("topic", "resume", topic)
+            for topic in of_clients:
+                await_count(cluster, topic, count)
+
+        deny_listing({"StringEquals": {"aws:username": ROOT_USER[0]}})
+        await_stop(cluster, "of-node", "its user lacks")
 
 
 def test_the_source_keeps_its_history_up_to_the_limit(run: Run) -> None:

@@ -6,7 +6,7 @@ from typing import Any
 from tests.checkers.history import State, Value
 from tests.checkers.payloads import value_of
 from tests.checkers.verdicts import require
-from tests.harness.checks import expect
+from tests.harness.checks import eventually, expect
 from tests.harness.s3 import KIB
 from tests.swarming.aws import Table, item_key
 from tests.swarming.clients import Client, aws_outcome
@@ -126,4 +126,5 @@ class TableStreams(RegisterWorkload):
         TABLE.delete(client)
         for topic in client.cluster.read("topic", "list"):
             if topic["name"].startswith(TOPIC_PREFIX):
-                client.cluster.run("topic", "delete", topic["name"])
+                # It is refused until the stream has ended.
+                eventually(lambda: client.cluster.run("topic", "delete", topic["name"]))

@@ -8,7 +8,7 @@ use synod_auth::{Caller, ROOT};
 use synod_declaration::{self as declared, Name, Spanned, TopicConfig};
 use synod_feed_rules::Source;
 use synod_feed_server::{NewFeed, WantedStart};
-use synod_kafka_rules::feed::Feed;
+use synod_kafka_rules::feed::{Feed, check_unreserved};
 use synod_kafka_rules::limits::{FEEDS_MAX, PARTITIONS_MAX};
 use synod_kafka_rules::settings::Settings;
 use synod_kafka_rules::topics::{Topic, Topics, check_writable};
@@ -112,6 +112,7 @@ impl<'a, 'b> Planner<'a, 'b> {
         found: &Topic,
         mut changes: Vec<String>,
     ) -> Result<Task<'a>, Error> {
+        found.check_no_stream()?;
         check_same_source(wanted, found)?;
         let added = added_partitions(wanted, found)?;
         if added > 0 {
@@ -129,6 +130,7 @@ impl<'a, 'b> Planner<'a, 'b> {
         self.existing.check_free(name)?;
         self.existing.check_distinct(name)?;
         check_writable(name)?;
+        check_unreserved(name)?;
         let collides = |other: &&&str| other.replace('.', "_") == name.replace('.', "_");
         if let Some(other) = self.new_names.iter().find(collides) {
             let text = format!("{name} and {other} differ only in `.` and `_`: rename one");
@@ -272,7 +274,9 @@ async fn define(
         keep_history: None,
     };
     let start = WantedStart { has_snapshot: feed.snapshot, revision: None, login: None };
-    Ok(attempt.services.feeds.define(&user_of_feeds(attempt), new, &start).await?)
+    let is_client = *attempt.caller.caller() != Caller::Node;
+    let channel = is_client.then(|| attempt.caller.channel());
+    Ok(attempt.services.feeds.define_over(&user_of_feeds(attempt), channel, new, &start).await?)
 }
 
 /// A feed runs by the rights of its creator, and one without a user would stop once authentication is enabled. Callers without a user

@@ -21,7 +21,7 @@ use synod_mvcc::{
 };
 use synod_partitions::{Batch, PartitionId};
 use synod_table_rules::changes::{Boundary, History};
-use synod_table_rules::{Hashes, layout};
+use synod_table_rules::{Hashes, StreamView, layout};
 
 /// The size of the changes of one step, apart from a single larger one. Its batches stay below what consumers fetch by default.
 pub const STEP_BYTES: usize = 512 << 10;
@@ -295,10 +295,14 @@ impl Follower {
     }
 
     fn reporter<'a>(&'a self, state: &'a Reader, now_ms: i64) -> Reporter<'a> {
+        let feed = self.topic.feed.as_ref().expect("a follower's topic has a feed");
+        let (_, view) = split_source(feed);
         Reporter {
             source: &self.source,
             state,
-            topic: &self.topic.name,
+            topic: &self.topic,
+            cluster: feed.start.cluster,
+            view: view.unwrap_or(StreamView::NewAndOldImages),
             epoch: self.position.epoch,
             is_snapshot: false,
             is_compacted: true,

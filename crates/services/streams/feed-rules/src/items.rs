@@ -1,13 +1,15 @@
 //! The messages about items, in the form of the records of DynamoDB Streams.
 
 use crate::Interruption;
+use crate::messages::Reporter;
 use bytes::Bytes;
 use serde_json::json;
+use synod_codec::Writer;
 use synod_items::Item;
 use synod_items::codec::Field;
 use synod_mvcc::{Event, EventAndPrevious, Revision};
-use synod_table_rules::Table;
 use synod_table_rules::changes::History;
+use synod_table_rules::{StreamView, Table, version_of};
 
 /// A message must fit into a log entry. Only tens of thousands of numbers like 1E125 make the images longer than this.
 const IMAGES_BYTES_MAX: usize = 6 << 20;
@@ -50,8 +52,17 @@ impl<'a> ItemChange<'a> {
         json!(self.key).to_string().into()
     }
 
+    /// Differs from that of every other record, also in other feeds, and in other clusters that were restored from one backup.
+    fn event_id(&self, reporter: &Reporter<'_>, sequence: &str) -> String {
+        let mut scope = Writer::new();
+        scope.u64(reporter.cluster).raw(&reporter.topic.id.0).u64(self.table.id);
+        scope.string(sequence).raw(&self.key.encode());
+        format!("{:x}", version_of(Some(&scope.into_bytes())))
+    }
+
     /// `None` for a write that has changed nothing.
-    pub(crate) fn record(&self, epoch: u64, revision: Revision, now_ms: i64) -> Option<Bytes> {
+    pub(crate) fn record(&self, reporter: &Reporter<'_>, revision: Revision) -> Option<Bytes> {
+        let Reporter { epoch, view, now_ms, .. } = *reporter;
         let name = match (&self.old, &self.new) {
             (old, new) if old == new => return None,
             (None, _) => "INSERT",
@@ -61,21 +72,23 @@ impl<'a> ItemChange<'a> {
         // Revisions count within a group, and a move raises the table's version.
         let sequence = format!("{epoch:06}{:010}{:019}", self.table.version, revision.0);
         let (mut images, mut size) = (String::new(), self.key.size());
-        for (name, image) in [("NewImage", &self.new), ("OldImage", &self.old)] {
+        let new = self.new.as_ref().filter(|_| view.has_new_image());
+        let old = self.old.as_ref().filter(|_| view.has_old_image());
+        for (name, image) in [("NewImage", new), ("OldImage", old)] {
             let Some(image) = image else { continue };
             // As text, because a tree of JSON values would be fifty times as large.
             images += &format!(r#","{name}":{}"#, serde_json::to_string(image).ok()?);
             size += image.size();
         }
         let (images, view) = if images.len() > IMAGES_BYTES_MAX {
-            ("", "KEYS_ONLY")
+            ("", StreamView::KeysOnly.name())
         } else {
-            (&*images, "NEW_AND_OLD_IMAGES")
+            (&*images, view.name())
         };
         let (key, table, seconds) = (json!(self.key), &self.table.name, now_ms / 1000);
-        let id = synod_codec::checksum(&self.key.encode());
+        let id = self.event_id(reporter, &sequence);
         let start = format!(
-            r#""eventID":"{sequence}{id:08x}","eventName":"{name}","eventVersion":"1.1","eventSource":"aws:dynamodb","awsRegion":"us-east-1""#
+            r#""eventID":"{id}","eventName":"{name}","eventVersion":"1.1","eventSource":"aws:dynamodb","awsRegion":"us-east-1""#
         );
         let end = format!(
             r#""SequenceNumber":"{sequence}","SizeBytes":{size},"StreamViewType":"{view}""#

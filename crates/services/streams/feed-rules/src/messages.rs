@@ -6,8 +6,10 @@ use bytes::Bytes;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::json;
 use synod_files_rules::{Name, ObjectEvent, State, Version};
+use synod_kafka_rules::topics::Topic;
 use synod_kafka_wire::records::{Header, Record};
 use synod_mvcc::{Event, EventAndPrevious, Reader, Revision, TREE_PREFIX};
+use synod_table_rules::StreamView;
 
 /// S3 encodes keys as in a form, but keeps slashes. Spaces become `+` afterwards.
 const ESCAPED: &AsciiSet =
@@ -17,7 +19,11 @@ const ESCAPED: &AsciiSet =
 pub(crate) struct Reporter<'a> {
     pub(crate) source: &'a Source,
     pub(crate) state: &'a Reader,
-    pub(crate) topic: &'a str,
+    pub(crate) topic: &'a Topic,
+    /// The id of the cluster in which the feed has got its start.
+    pub(crate) cluster: u64,
+    /// Which images the messages about items have.
+    pub(crate) view: StreamView,
     /// A restored bucket numbers its revisions anew, and its feed then has a later epoch.
     pub(crate) epoch: u64,
     pub(crate) is_snapshot: bool,
@@ -61,7 +67,7 @@ impl Reporter<'_> {
         let revision = event.revision();
         let record = Record { value, ..self.tombstone(key, kind, revision) };
         let descriptions: Vec<Bytes> = if let Some(item) = item {
-            item.record(self.epoch, revision, self.now_ms).into_iter().collect()
+            item.record(self, revision).into_iter().collect()
         } else if matches!(self.source, Source::Objects { .. }) {
             let found = State(self.state.clone())
                 .object_event(event, previous.as_ref())
@@ -103,7 +109,7 @@ impl Reporter<'_> {
             };
             Some(self.notification(&event, revision))
         } else {
-            item.and_then(|item| item.record(self.epoch, revision, self.now_ms))
+            item.and_then(|item| item.record(self, revision))
         };
         let tombstone = self.tombstone(key, "delete", revision);
         if description.is_some() {
@@ -145,7 +151,7 @@ impl Reporter<'_> {
             "responseElements": { "x-amz-request-id": sequencer, "x-amz-id-2": "" },
             "s3": {
                 "s3SchemaVersion": "1.0",
-                "configurationId": self.topic,
+                "configurationId": self.topic.name,
                 "bucket": { "name": bucket, "ownerIdentity": { "principalId": "synod" }, "arn": format!("arn:aws:s3:::{bucket}") },
                 "object": object,
             },

@@ -49,6 +49,11 @@ pub fn read_stream(
         return Ok(page);
     }
     for stored in data.dated_batches(id, from..partition.end, PAGE_BYTES_MAX)? {
+        page.next = stored.end();
+        // A transactional producer leaves one even in a topic that has refused its messages.
+        if stored.batch.is_marker() {
+            continue;
+        }
         for record in records::read(stored.batch.bytes(), usize::MAX)? {
             let record = record?;
             let offset = stored.first_offset + i64::from(record.offset_delta);
@@ -58,7 +63,6 @@ pub fn read_stream(
             }
             page.records.push((offset, value));
         }
-        page.next = stored.end();
     }
     Ok(page)
 }

@@ -4,7 +4,7 @@ use crate::{Follower, Interruption, Position, Source, TopicKeys};
 use bytes::Bytes;
 use std::sync::Arc;
 use synod_consensus::{Ballot, Entry, EntryKind, GroupId, Origin};
-use synod_kafka_rules::feed::{Feed, Start, State, Stop};
+use synod_kafka_rules::feed::{Feed, Start, State, Stop, TableStart};
 use synod_kafka_rules::settings::Settings;
 use synod_kafka_rules::topics::{Topic, Topics};
 use synod_kafka_wire::records;
@@ -112,6 +112,7 @@ fn topic(source: &str, revision: i64, has_snapshot: bool) -> Topic {
     let [key_space, source, user, source_user] = ["", source, "ann", "bo"].map(String::from);
     let feed = Some(Feed {
         table: None,
+        channel: None,
         key_space,
         source,
         start,
@@ -127,6 +128,7 @@ fn topic(source: &str, revision: i64, has_snapshot: bool) -> Topic {
         settings: Settings::default(),
         created_ms: Some(1),
         quota_bytes: None,
+        replicas: synod_kafka_rules::replicas::Replicas::default(),
         feed,
     }
 }
@@ -206,6 +208,32 @@ fn the_pause_of_a_backup_holds_a_feed_back() {
     data.apply(&TransactionCommand::Pause(TransactionId::default()).into()).unwrap();
     let entry = data.next(&topic("", 2, false), &Space::with(["a"])).unwrap().unwrap();
     assert_eq!(data.apply(&entry), Err(Refusal::Paused));
+}
+
+#[test]
+fn channels_and_series_keep_their_format() {
+    let expect_end = |topic: &Topic, end: &[u8]| {
+        let mut service = Space::empty();
+        service.apply(&Topics::default().store(topic)).unwrap();
+        let record = service.get("t/t".into()).unwrap();
+        assert!(record.ends_with(&[b"bo\x09\x01\x05", end].concat()), "{record:?}");
+        assert_eq!(**Topics::read(&service.0.reader()).unwrap().existing("t").unwrap(), *topic);
+    };
+    let mut bucket = topic("s3://shop/", 2, false);
+    expect_end(&bucket, b"");
+    bucket.feed.as_mut().unwrap().channel = Some(Default::default());
+    expect_end(&bucket, b"\0\0");
+    let channel = bucket.feed.as_mut().unwrap().channel.as_mut().unwrap();
+    channel.address = "10.0.0.1".parse().ok();
+    channel.has_tls = Some(true);
+    expect_end(&bucket, b"\x0810.0.0.1\x01\x01");
+
+    for (series, end) in [(None, &b""[..]), (Some(300), b"\xac\x02")] {
+        let mut stream = topic("table://orders#KEYS_ONLY", 2, false);
+        let start = TableStart { id: 3, revisions: Vec::new(), series };
+        stream.feed.as_mut().unwrap().table = Some(start);
+        expect_end(&stream, &[b"\x03\0\0\0\0\0\0\0\0", end].concat());
+    }
 }
 
 #[test]

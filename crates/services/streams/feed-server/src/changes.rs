@@ -7,10 +7,10 @@ use crate::sources::lanes;
 use futures::future::try_join_all;
 use std::sync::Arc;
 use std::time::Duration;
-use synod_access::{Access, Failure, Refused};
+use synod_access::{Access, Channel, Failure, Feature, Refused};
 use synod_auth::{Denied, Need, TableUse};
 use synod_consensus::GroupId;
-use synod_feed_rules::{Position, Source, split_source};
+use synod_feed_rules::{Position, Source};
 use synod_kafka_rules::Error;
 use synod_kafka_rules::feed::{Feed, Start, State, Stop, TableStart};
 use synod_kafka_rules::settings::Settings;
@@ -61,6 +61,20 @@ impl Feeds {
         new: NewFeed,
         wanted: &WantedStart,
     ) -> Result<Feed, Error> {
+        self.define_over(user, Some(user.channel()), new, wanted).await
+    }
+
+    /// Like [`Feeds::define`], for a user in whose name another caller acts. A node has no `channel`.
+    ///
+    /// # Errors
+    /// As for that call.
+    pub async fn define_over(
+        &self,
+        user: &Access,
+        channel: Option<Channel>,
+        new: NewFeed,
+        wanted: &WantedStart,
+    ) -> Result<Feed, Error> {
         let NewFeed { topic, partitions, settings, key_space, source, keep_history } = new;
         let keep_history = keep_history.unwrap_or(KEEP_HISTORY_DEFAULT);
         if keep_history > KEEP_HISTORY_MAX {
@@ -69,28 +83,40 @@ impl Feeds {
                 KEEP_HISTORY_MAX.as_secs() / 3600
             )));
         }
-        let reader = self.open(user, (&key_space, &source), wanted).await?;
+        let reader = self.open(user, channel, (&key_space, &source), wanted).await?;
         // Finding the start marks a table as followed, so every refusal comes before it.
         self.streams.check_new_feed(user, &topic, partitions, settings).await?;
         let (start, table) = self.start_of(reader.group(), (&key_space, &source), wanted).await?;
-        Ok(Feed {
+        let feed = Feed {
             start,
             table,
             user: name_of(user),
             source_user: name_of(&reader),
+            channel: None,
             keep_history_ms: keep_history.as_secs() * 1000,
             state: State::Running,
             key_space,
             source,
-        })
+        };
+        Ok(self.with_channel(feed, channel))
+    }
+
+    /// Only a bucket has a policy that depends on the channel.
+    fn with_channel(&self, feed: Feed, channel: Option<Channel>) -> Feed {
+        let is_stored = feed.has_objects() && self.node.status().supports(Feature::FeedChannel);
+        Feed { channel: channel.filter(|_| is_stored), ..feed }
     }
 
     /// Stops a feed, unless it has stopped already.
     ///
     /// # Errors
-    /// The topic is no feed, or the user may not manage it.
+    /// The topic is no feed, the user may not manage it, or it stores a stream that works.
     pub async fn stop(&self, user: &Access, name: &str) -> Result<(), Error> {
         let (topic, feed) = self.existing(name).await?;
+        // `UpdateTable` waits for a stream's last changes, so only this call can end one that is stuck, and free its table's history.
+        if feed.state == State::Running {
+            topic.check_no_stream()?;
+        }
         let state = State::Stopped(feed.stop().unwrap_or(Stop::Requested));
         self.replace(user, &topic, Feed { state, ..feed }).await
     }
@@ -130,33 +156,28 @@ impl Feeds {
         has_new_start: bool,
     ) -> Result<(), Error> {
         let (topic, mut feed) = self.existing(name).await?;
-        let (source, _) = split_source(&feed);
-        let reader = self.open(user, (&feed.key_space, source), wanted).await?;
-        if topic.is_ended_stream() {
-            self.streams.topics().map_err(|failure| error_of(&failure))?.check_feed_count()?;
-        }
+        topic.check_no_stream()?;
+        let (source, channel) = (feed.source.as_str(), Some(user.channel()));
+        let reader = self.open(user, channel, (&feed.key_space, source), wanted).await?;
         if !has_new_start {
             self.check_continues(&topic, &feed, reader.group()).await?;
         } else if feed.stop().is_some() {
             let (start, table) =
                 self.start_of(reader.group(), (&feed.key_space, source), wanted).await?;
-            (feed.start, feed.table) = (Start { epoch: feed.start.epoch + 1, ..start }, table);
+            let epoch = start.epoch.max(feed.start.epoch + 1);
+            (feed.start, feed.table) = (Start { epoch, ..start }, table);
         } else {
             return Err(invalid(format!(
                 "the feed of '{name}' runs, and a new start could skip or repeat changes: stop it first"
             )));
         }
-        self.replace(
-            user,
-            &topic,
-            Feed {
-                user: name_of(user),
-                source_user: name_of(&reader),
-                state: State::Running,
-                ..feed
-            },
-        )
-        .await
+        let resumed = Feed {
+            user: name_of(user),
+            source_user: name_of(&reader),
+            state: State::Running,
+            ..feed
+        };
+        self.replace(user, &topic, self.with_channel(resumed, channel)).await
     }
 
     /// The revision of the source up to which a topic has all changes; `None` for a table, during its snapshot, or if a data group does not respond.
@@ -202,6 +223,7 @@ impl Feeds {
     async fn open(
         &self,
         user: &Access,
+        channel: Option<Channel>,
         (key_space, text): (&str, &str),
         wanted: &WantedStart,
     ) -> Result<Access, Error> {
@@ -219,7 +241,7 @@ impl Feeds {
             let user =
                 user.in_group(self.files.find().await.map_err(refused)?.ok_or_else(missing)?);
             user.linearize().await.map_err(refused)?;
-            require_source(&user, &source).await.map_err(refused)?;
+            require_source(&user, channel, &source).await.map_err(refused)?;
             synod_files_rules::State(user.as_node().reader_now().map_err(refused)?)
                 .bucket(bucket)
                 .map_err(|_| missing())?;
@@ -256,6 +278,12 @@ impl Feeds {
         Ok((read_at(Some(Revision::FIRST)).await?, read_at(None).await?))
     }
 
+    /// The time in seconds. So the sequence numbers in messages keep rising when a feed replaces a deleted one, although the revisions
+    /// of a new table or a restored bucket begin anew.
+    fn new_epoch(&self) -> u64 {
+        self.node.environment().clock.now_ms() / 1000
+    }
+
     async fn start_of(
         &self,
         group: GroupId,
@@ -281,8 +309,14 @@ impl Feeds {
             table.groups().into_iter().map(|it| (it, snapshot.revisions[&it].next())).collect();
         let (cluster, (group, revision)) = (self.node.identity().cluster_id, revisions[0]);
         Ok((
-            Start { epoch: 0, cluster, group, revision, has_snapshot: wanted.has_snapshot },
-            Some(TableStart { id: table.id, revisions }),
+            Start {
+                epoch: self.new_epoch(),
+                cluster,
+                group,
+                revision,
+                has_snapshot: wanted.has_snapshot,
+            },
+            Some(TableStart { id: table.id, revisions, series: None }),
         ))
     }
 
@@ -304,7 +338,7 @@ impl Feeds {
             )));
         }
         Ok(Start {
-            epoch: 0,
+            epoch: self.new_epoch(),
             cluster: self.node.identity().cluster_id,
             group,
             revision,
@@ -320,7 +354,7 @@ impl Feeds {
     ) -> Result<(), Error> {
         let gap = |why: Stop, oldest: Revision| {
             // The history of a restored bucket begins with a write of each object.
-            let would_repeat = why == Stop::Replaced && feed.source.starts_with("s3://");
+            let would_repeat = why == Stop::Replaced && feed.has_objects();
             let other = (feed.table.is_none() && !would_repeat).then(|| {
                 format!(", or with --from-revision {}, the oldest possible one", oldest.0)
             });

@@ -16,6 +16,7 @@
 //! - A change is published only if the feed's user may read it, by rights that are at least as new as the change. The stream of a table
 //!   has no user, and only administrators may read its topic.
 //! - A stopped feed continues only when a user asks for that, and skips changes only if that user names a new start.
+//! - A stream that has ended never continues.
 //!
 //! # Tests
 //! `tests/feeds_in_memory.rs` changes and pauses leaders, and lets held history expire.
@@ -41,14 +42,16 @@ pub use table_streams::reported_stop;
 
 use futures::future::BoxFuture;
 use lags::Lags;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use supervisor::FeedList;
 use synod_access::{Access, AccessControl, Context, GroupFinder, HistoryReader};
 use synod_consensus::GroupId;
+use synod_kafka_rules::topics::Topic;
 use synod_kafka_server::Streams;
 use synod_partitions::PartitionId;
-use synod_table_server::Tables;
+use synod_table_server::{TableStreams, Tables};
 use tokio::sync::watch;
 
 /// Reads topics, also in data groups that this node does not host.
@@ -69,6 +72,9 @@ pub trait TopicReader: std::fmt::Debug + Send + Sync {
         from: i64,
         count_max: u32,
     ) -> BoxFuture<'_, Option<StreamPage>>;
+
+    /// The size of each partition of these topics. Those of a group that does not respond are missing.
+    fn sizes<'a>(&'a self, topics: &'a [Arc<Topic>]) -> BoxFuture<'a, BTreeMap<PartitionId, u64>>;
 }
 
 /// The change feeds, through one node.
@@ -86,7 +92,7 @@ pub struct Feeds {
 }
 
 impl Feeds {
-    /// Makes the node's compactions wait for feeds. Call [`Feeds::run`].
+    /// Makes the node's compactions wait for feeds, and the quotas of its tables count their streams. Call [`Feeds::run`].
     #[must_use]
     pub fn new(
         access_control: &AccessControl,
@@ -106,6 +112,8 @@ impl Feeds {
         });
         let history_reader = Arc::clone(&feeds) as Arc<dyn HistoryReader>;
         feeds.node.environment().history_reader.install(Arc::downgrade(&history_reader));
+        let table_streams = Arc::clone(&feeds) as Arc<dyn TableStreams>;
+        feeds.tables.count_streams(Arc::downgrade(&table_streams));
         feeds
     }
 

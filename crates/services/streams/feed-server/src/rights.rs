@@ -4,15 +4,20 @@ use crate::Feeds;
 use crate::table_streams::needs_no_user;
 use std::sync::Arc;
 use synod_access::{Access, Context, Failure, Refused};
-use synod_auth::{Caller, Need, Realm, TopicUse};
+use synod_auth::{Caller, Channel, Need, Realm, TopicUse};
 use synod_consensus::GroupId;
 use synod_feed_rules::{Interruption, Source};
-use synod_files_rules::{Action, Principal, State};
+use synod_files_rules::{Action, Principal, Source as Origin, State};
 use synod_kafka_rules::feed::{Feed, State as FeedState, Stop};
 use synod_kafka_rules::topics::Topic;
 
 /// Refuses a user who may not read the whole source, by the local state of its group. Events of objects show what a listing does.
-pub(crate) async fn require_source(user: &Access, source: &Source) -> Result<(), Failure> {
+/// See [`Feed::channel`].
+pub(crate) async fn require_source(
+    user: &Access,
+    channel: Option<Channel>,
+    source: &Source,
+) -> Result<(), Failure> {
     if let Source::Table(name) = source {
         return user.require_all(&[Need::Table(name.clone(), TopicUse::Read)]).await;
     }
@@ -23,8 +28,12 @@ pub(crate) async fn require_source(user: &Access, source: &Source) -> Result<(),
     };
     let (right, meets) =
         (Action::LIST_BUCKET.below(bucket, prefix), |need: &Need| user.allows(need));
-    let needs = State(user.as_node().reader_now()?)
-        .needs([&right], Principal { user: user.user(), meets: &meets });
+    let state = State(user.as_node().reader_now()?);
+    let caller = Principal { user: user.user(), meets: &meets };
+    let needs = match channel {
+        Some(channel) => state.needs_from(Origin::Client(channel), [&right], caller),
+        None => state.needs([&right], caller),
+    };
     let needs = needs.map_err(|error| Failure::Fatal(error.to_string()))?;
     user.require_all(&needs.ok_or_else(|| Failure::Refused(Refused::Denied(user.refuse())))?).await
 }
@@ -34,6 +43,7 @@ pub(crate) struct Users {
     pub(crate) of_topic: Access,
     pub(crate) topic_need: Need,
     of_source: Access,
+    channel: Option<Channel>,
 }
 
 impl Feeds {
@@ -90,6 +100,7 @@ impl Feeds {
             of_topic: named(&feed.user, GroupId::DEFAULT),
             topic_need: Need::topic(topic, TopicUse::Write),
             of_source,
+            channel: feed.channel,
         })
     }
 }
@@ -97,7 +108,7 @@ impl Feeds {
 impl Users {
     /// Call it after reading the changes.
     pub(crate) async fn require(&self, source: &Source) -> Result<(), Interruption> {
-        require_source(&self.of_source, source).await.map_err(interruption)?;
+        require_source(&self.of_source, self.channel, source).await.map_err(interruption)?;
         if !self.of_topic.allows(&self.topic_need) {
             self.of_topic
                 .require_all(std::slice::from_ref(&self.topic_need))

@@ -9,7 +9,9 @@ mod expiry;
 use crate::limits::{DRAIN_WAIT, KEEP_HISTORY_DEFAULT, STREAM_RETENTION, STREAM_TABLE_BYTES_MAX};
 use crate::{Feeds, NewFeed, WantedStart};
 use futures::future::BoxFuture;
+use std::collections::BTreeMap;
 use std::sync::Arc;
+use synod_access::Feature;
 use synod_auth::TABLE_STREAM_PREFIX;
 use synod_consensus::GroupId;
 use synod_feed_rules::{split_source, stream_label, stream_source};
@@ -18,9 +20,16 @@ use synod_kafka_rules::settings::Settings;
 use synod_kafka_rules::topics::{Topic, Topics};
 use synod_kafka_wire::ErrorCode;
 use synod_mvcc::Revision;
+use synod_service::quota::Measured;
 use synod_table_rules::{Error, Result, Stream, StreamPage, StreamView, Table};
 use synod_table_server::TableStreams;
 use tokio::time::timeout;
+
+/// The series of a stream from before cluster version 6.
+const COMMON_SERIES: u64 = 1;
+
+/// A series is the time in milliseconds, followed by four digits of the table's id. A sequence number then has 37 of DynamoDB's 40.
+const SERIES_PER_MILLISECOND: u64 = 10_000;
 
 /// The name has nothing that a request chooses, such as the view. So requests that enable a table's stream at once create the same
 /// topic, and only one succeeds.
@@ -43,11 +52,13 @@ fn stream_of(topic: &Topic) -> Option<Stream> {
     let (_, number) = topic.name.strip_prefix(TABLE_STREAM_PREFIX)?.rsplit_once('.')?;
     let feed = topic.feed.as_ref()?;
     let (source, view) = split_source(feed);
+    let start = feed.table.as_ref()?;
     let created_ms = topic.created_ms?;
     Some(Stream {
         table: source.strip_prefix(TABLE_SCHEME)?.to_owned(),
-        table_id: feed.table.as_ref()?.id,
+        table_id: start.id,
         number: number.parse().ok()?,
+        series: start.series.unwrap_or(COMMON_SERIES),
         view: view?,
         created_ms: created_ms.unsigned_abs(),
         label: stream_label(created_ms),
@@ -63,6 +74,13 @@ fn streams_in(topics: &Topics, table: Option<&str>) -> Vec<(Arc<Topic>, Stream)>
         .filter_map(|topic| Some((Arc::clone(topic), stream_of(topic)?)))
         .filter(|(_, stream)| table.is_none_or(|table| stream.table == table))
         .collect()
+}
+
+/// The streams of one table, without those of earlier tables with its name.
+fn own_streams(topics: &Topics, table: &Table) -> Vec<(Arc<Topic>, Stream)> {
+    let mut streams = streams_in(topics, Some(&table.name));
+    streams.retain(|(_, stream)| stream.table_id == table.id);
+    streams
 }
 
 /// The number for a table's next stream. Fails if one of its `earlier` ones is enabled.
@@ -142,6 +160,10 @@ impl TableStreams for Feeds {
         Box::pin(async { self.delete_stream(&*self.topic_of(stream)?).await })
     }
 
+    fn sizes<'a>(&'a self, tables: &'a [&Table]) -> BoxFuture<'a, BTreeMap<u64, Measured>> {
+        Box::pin(self.measure_streams(tables))
+    }
+
     fn read<'a>(
         &'a self,
         stream: &'a Stream,
@@ -163,9 +185,25 @@ impl Feeds {
 
     async fn streams_of(&self, table: &Table) -> Result<Vec<(Arc<Topic>, Stream)>> {
         let topics = self.confirmed_topics().await?;
-        let mut streams = streams_in(&topics, Some(&table.name));
-        streams.retain(|(_, stream)| stream.table_id == table.id);
-        Ok(streams)
+        Ok(own_streams(&topics, table))
+    }
+
+    async fn measure_streams(&self, tables: &[&Table]) -> BTreeMap<u64, Measured> {
+        let known = self.streams.topics().unwrap_or_default();
+        let (topics, streams): (Vec<_>, Vec<_>) =
+            tables.iter().flat_map(|table| own_streams(&known, table)).unzip();
+        let partitions = self.topic_reader.sizes(&topics).await;
+        let mut sizes = BTreeMap::new();
+        for (topic, stream) in topics.iter().zip(streams) {
+            let (partition, _) = topic.partition(0).expect("every topic has a partition");
+            let size =
+                sizes.entry(stream.table_id).or_insert(Measured { bytes: 0, is_complete: true });
+            match partitions.get(&partition) {
+                Some(bytes) => size.bytes += bytes,
+                None => size.is_complete = false,
+            }
+        }
+        sizes
     }
 
     /// By this node's topics, from which the caller has the stream.
@@ -196,9 +234,10 @@ impl Feeds {
             },
             user: String::new(),
             source_user: String::new(),
+            channel: None,
             keep_history_ms: KEEP_HISTORY_DEFAULT.as_secs() * 1000,
             state: State::Running,
-            table: Some(TableStart { id: table.id, revisions: Vec::new() }),
+            table: Some(TableStart { id: table.id, revisions: Vec::new(), series: None }),
         }
     }
 
@@ -227,6 +266,13 @@ impl Feeds {
         Ok(stream)
     }
 
+    /// See [`Stream::series`]. A later stream has a greater one.
+    fn new_series(&self, table: &Table) -> Option<u64> {
+        let now_ms = self.node.environment().clock.now_ms();
+        let series = now_ms * SERIES_PER_MILLISECOND + table.id % SERIES_PER_MILLISECOND;
+        self.node.status().supports(Feature::StreamQuota).then_some(series)
+    }
+
     async fn create_stream(
         &self,
         table: &Table,
@@ -235,7 +281,9 @@ impl Feeds {
         feed: Feed,
     ) -> Result<Stream> {
         let name = topic_name(&table.name, table.id, number);
-        let feed = Feed { source: stream_source(&table.name, view), ..feed };
+        let series = self.new_series(table);
+        let start = feed.table.map(|start| TableStart { series, ..start });
+        let feed = Feed { source: stream_source(&table.name, view), table: start, ..feed };
         let creating =
             self.streams.create_topic(&self.node, &name, 1, topic_settings(), Some(feed));
         let topic = creating.await.map_err(|error| of_creation(error, table))?;

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
 use futures::future::{BoxFuture, ready};
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -59,6 +60,10 @@ impl TopicReader for EmptyTopics {
         _: u32,
     ) -> BoxFuture<'_, Option<StreamPage>> {
         Box::pin(ready(None))
+    }
+
+    fn sizes(&self, _: &[Arc<Topic>]) -> BoxFuture<'_, BTreeMap<PartitionId, u64>> {
+        Box::pin(ready(BTreeMap::new()))
     }
 }
 

@@ -1,8 +1,12 @@
 //! What the record of a topic says of its change feed. `synod-feed-rules` has the feed's steps.
 
+use crate::Error;
+use crate::topics::Topic;
 use std::fmt;
+use synod_auth::{Channel, TABLE_STREAM_PREFIX};
 use synod_codec::{DecodeError, Reader as Fields, Writer};
 use synod_consensus::GroupId;
+use synod_kafka_wire::ErrorCode;
 use synod_mvcc::Revision;
 
 /// What the source of a table's feed begins with.
@@ -24,6 +28,9 @@ pub struct Feed {
     pub user: String,
     /// The user who needs the right to the source. It differs only in a team's key space.
     pub source_user: String,
+    /// How that user has reached the cluster, for the policy of a bucket. `None` for other sources, and if a node has created the feed,
+    /// or a cluster before version 6.
+    pub channel: Option<Channel>,
     /// For how long it may hold back the compaction of its source.
     pub keep_history_ms: u64,
     /// Whether it runs.
@@ -39,12 +46,14 @@ pub struct TableStart {
     pub id: u64,
     /// The first change in each group that it had then. Later groups are followed from when they get a part in it.
     pub revisions: Vec<(GroupId, Revision)>,
+    /// For a stream from cluster version 6 on: the leading digits of its sequence numbers.
+    pub series: Option<u64>,
 }
 
 /// A place in the history of a source. A restore or a recovery of the cluster begins another history.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Start {
-    /// Rises whenever the feed gets a new start, which makes the stored positions void.
+    /// Rises whenever the feed gets a new start, which makes the stored positions void. The sequence numbers in messages begin with it.
     pub epoch: u64,
     /// The id of the cluster.
     pub cluster: u64,
@@ -111,8 +120,13 @@ impl Feed {
     /// Whether its messages depend on the topic's `cleanup.policy`: deleted objects and items get tombstones only in a compacted topic.
     #[must_use]
     pub fn depends_on_compaction(&self) -> bool {
-        let has_objects = self.key_space.is_empty() && self.source.starts_with(OBJECTS_SCHEME);
-        has_objects || self.table.is_some()
+        self.has_objects() || self.table.is_some()
+    }
+
+    /// Whether it follows a bucket.
+    #[must_use]
+    pub fn has_objects(&self) -> bool {
+        self.key_space.is_empty() && self.source.starts_with(OBJECTS_SCHEME)
     }
 
     pub(crate) fn write(&self, out: &mut Writer) {
@@ -125,11 +139,18 @@ impl Feed {
             State::Behind(since_ms) => out.u8(1).varint(since_ms),
             State::Stopped(why) => out.u8(why as u8),
         };
-        if let Some(TableStart { id, revisions }) = &self.table {
+        if let Some(TableStart { id, revisions, series }) = &self.table {
             out.u64(*id).varint(revisions.len() as u64);
             revisions
                 .iter()
                 .for_each(|(group, revision)| _ = out.varint(group.0).signed(revision.0));
+            if let Some(series) = series {
+                out.varint(*series);
+            }
+        }
+        if let Some(channel) = self.channel {
+            assert!(self.has_objects(), "only the record of a bucket's feed can have a channel");
+            write_channel(channel, out);
         }
     }
 
@@ -144,6 +165,7 @@ impl Feed {
         ];
         let mut feed = Self {
             table: None,
+            channel: None,
             key_space: input.string()?,
             source: input.string()?,
             start: Start {
@@ -171,9 +193,67 @@ impl Feed {
             let (id, count) = (input.u64()?, input.count("groups of a table")?);
             let revisions =
                 (0..count).map(|_| Ok((GroupId(input.varint()?), Revision(input.signed()?))));
-            feed.table =
-                Some(TableStart { id, revisions: revisions.collect::<Result<_, DecodeError>>()? });
+            let revisions = revisions.collect::<Result<_, DecodeError>>()?;
+            let series = (input.remaining() > 0).then(|| input.varint()).transpose()?;
+            feed.table = Some(TableStart { id, revisions, series });
+        }
+        if feed.has_objects() && input.remaining() > 0 {
+            feed.channel = Some(read_channel(input)?);
         }
         Ok(feed)
     }
+}
+
+fn write_channel(Channel { address, has_tls }: Channel, out: &mut Writer) {
+    out.string(&address.map(|address| address.to_string()).unwrap_or_default());
+    out.bool(has_tls.is_some());
+    if let Some(has_tls) = has_tls {
+        out.bool(has_tls);
+    }
+}
+
+fn read_channel(input: &mut Fields) -> Result<Channel, DecodeError> {
+    let text = input.string()?;
+    let address = (!text.is_empty()).then(|| text.parse()).transpose();
+    let address = address.map_err(|_| DecodeError::Invalid("the address of a feed's user"))?;
+    let has_tls = input.bool()?.then(|| input.bool()).transpose()?;
+    Ok(Channel { address, has_tls })
+}
+
+impl Topic {
+    /// Whether it stores the stream of a table.
+    #[must_use]
+    pub fn is_stream(&self) -> bool {
+        self.feed.is_some() && self.name.starts_with(TABLE_STREAM_PREFIX)
+    }
+
+    /// Refuses a command for topics that would change the stream of a table. Its consumers rely on DynamoDB's rules.
+    ///
+    /// # Errors
+    /// It stores one.
+    pub fn check_no_stream(&self) -> Result<(), Error> {
+        if !self.is_stream() {
+            return Ok(());
+        }
+        let text = format!(
+            "the topic '{}' stores the stream of a table, and changes only with that table: enable or disable the stream with \
+             DynamoDB's UpdateTable, and limit its size with `synod table quota`",
+            self.name
+        );
+        Err(Error::new(ErrorCode::INVALID_TOPIC_EXCEPTION, text))
+    }
+}
+
+/// Refuses a name that a table may need for its next stream.
+///
+/// # Errors
+/// It begins like those.
+pub fn check_unreserved(name: &str) -> Result<(), Error> {
+    if !name.starts_with(TABLE_STREAM_PREFIX) {
+        return Ok(());
+    }
+    let text = format!(
+        "names that begin with '{TABLE_STREAM_PREFIX}' are reserved for the streams of tables: choose another one"
+    );
+    Err(Error::new(ErrorCode::INVALID_TOPIC_EXCEPTION, text))
 }

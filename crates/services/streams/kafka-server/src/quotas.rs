@@ -64,7 +64,11 @@ impl Streams {
     ) -> Result<(), Error> {
         let failed = |failure| of_topics(&failure);
         // First, because a cluster without topics has no service group.
-        self.current_topics().await.map_err(failed)?.existing(name)?;
+        let topics = self.current_topics().await.map_err(failed)?;
+        let topic = topics.existing(name)?;
+        if quota_bytes.is_some() {
+            topic.check_no_stream()?;
+        }
         let decide = |_: &Reader| {
             let topics = self.topics()?;
             Ok(match topics.existing(name).map(Arc::as_ref) {

@@ -1,13 +1,16 @@
 //! Reads the keys of a feed's topic, on this member or on a host of the partition. `docs/format/peer-services.md` has the bytes.
 
-use crate::extents::Hosts;
+use crate::extents::{Hosts, Wanted};
 use crate::messages::{decode_with_length, encode_question, with_length};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use prost::Message;
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::{fmt, io};
 use synod_consensus::{GroupId, StoreId};
 use synod_feed_server::{StreamPage, TopicKeys, TopicReader};
+use synod_kafka_rules::topics::Topic;
 use synod_partitions::{PartitionId, TopicId};
 use tokio::task::spawn_blocking;
 
@@ -52,6 +55,15 @@ impl TopicReader for Hosts {
             }
         };
         Box::pin(self.on_any_host(group, read))
+    }
+
+    fn sizes<'a>(&'a self, topics: &'a [Arc<Topic>]) -> BoxFuture<'a, BTreeMap<PartitionId, u64>> {
+        let mut wanted = Wanted::default();
+        topics.iter().for_each(|topic| wanted.add_topic(topic));
+        Box::pin(async {
+            let extents = self.extents(wanted).await;
+            extents.into_iter().map(|(partition, extent)| (partition, extent.bytes)).collect()
+        })
     }
 
     fn values(

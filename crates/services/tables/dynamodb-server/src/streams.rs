@@ -104,11 +104,14 @@ pub(crate) async fn describe(call: &Call<'_>, request: DescribeStream) -> Result
 }
 
 fn shard_description(stream: &Stream, retained: Range<i64>) -> Value {
-    let first = SequenceNumber::before(retained.start);
+    let first = SequenceNumber::before(stream, retained.start);
     let mut range = json!({ "StartingSequenceNumber": first.text() });
     if !stream.is_enabled {
-        let last =
-            if retained.is_empty() { first } else { SequenceNumber::of_record(retained.end - 1) };
+        let last = if retained.is_empty() {
+            first
+        } else {
+            SequenceNumber::of_record(stream, retained.end - 1)
+        };
         range["EndingSequenceNumber"] = last.text().into();
     }
     json!({ "ShardId": shard_id(stream), "SequenceNumberRange": range })
@@ -134,8 +137,9 @@ pub(crate) struct GetShardIterator {
 
 impl GetShardIterator {
     /// The offset at which the iterator begins.
-    fn offset_in(&self, retained: &Range<i64>) -> Result<i64> {
-        let number = self.sequence_number.as_deref().map(SequenceNumber::parse).transpose()?;
+    fn offset_in(&self, stream: &Stream, retained: &Range<i64>) -> Result<i64> {
+        let parse = |text| SequenceNumber::parse(stream, text);
+        let number = self.sequence_number.as_deref().map(parse).transpose()?;
         let offset = match (self.shard_iterator_type, number) {
             (IteratorType::TrimHorizon, None) => retained.start,
             (IteratorType::Latest, None) => retained.end,
@@ -166,7 +170,7 @@ pub(crate) async fn get_iterator(call: &Call<'_>, request: GetShardIterator) -> 
         let text = "Requested resource not found: Shard does not exist".to_owned();
         return Err(TableError::NotFound(text).into());
     }
-    let offset = request.offset_in(&retained(call, &stream).await?)?;
+    let offset = request.offset_in(&stream, &retained(call, &stream).await?)?;
     Ok(json!({ "ShardIterator": ShardIterator { stream: name, offset }.text(&call.region) }))
 }
 
@@ -193,7 +197,7 @@ pub(crate) async fn get_records(
 
     let mut records = Vec::new();
     for (offset, message) in page.records {
-        records.push(Record::of(offset, &message, stream.view, &call.region)?);
+        records.push(Record::of(&stream, offset, &message, &call.region)?);
     }
     iterator.offset = page.next;
     let has_more = stream.is_enabled || page.next < page.retained.end;

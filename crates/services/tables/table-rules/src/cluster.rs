@@ -70,7 +70,7 @@ pub trait Cluster: Send + Sync {
     /// Ends a turn, once its items have no intents.
     fn end_turn(&self, group: GroupId, id: u64) -> BoxFuture<'_, ()>;
 
-    /// The size of a table with a quota, as it was a moment ago. The simulator sets no quotas.
+    /// The size of a table with a quota and of its streams, as it was a moment ago. The simulator sets no quotas.
     fn recent_bytes<'a>(&'a self, _table: &'a Table) -> BoxFuture<'a, u64> {
         Box::pin(async { 0 })
     }

@@ -50,9 +50,14 @@ impl Located {
                 .iter()
                 .any(|write| write.table == table.name && write.change.action.may_add_data());
             if may_grow && session.cluster.recent_bytes(table).await >= quota_bytes {
+                let of_stream = if table.is_followed {
+                    ". If the table has a stream, its records count too, until they expire after a day"
+                } else {
+                    ""
+                };
                 return Err(Error::Limit(format!(
                     "The table {} has reached its quota of {quota_bytes} bytes. Nothing was written: delete items, or raise \
-                     the quota with `synod table quota TABLE SIZE`",
+                     the quota with `synod table quota TABLE SIZE`{of_stream}",
                     table.name
                 )));
             }

@@ -28,6 +28,18 @@ impl StreamView {
         }
     }
 
+    /// Whether a record has the item after the change.
+    #[must_use]
+    pub fn has_new_image(self) -> bool {
+        matches!(self, Self::NewImage | Self::NewAndOldImages)
+    }
+
+    /// Whether a record has the item before the change.
+    #[must_use]
+    pub fn has_old_image(self) -> bool {
+        matches!(self, Self::OldImage | Self::NewAndOldImages)
+    }
+
     /// The view with this [name](Self::name).
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
@@ -45,6 +57,8 @@ pub struct Stream {
     pub table_id: u64,
     /// Counts the streams of that table.
     pub number: u64,
+    /// The leading digits of its sequence numbers. They tell its positions from those in other streams.
+    pub series: u64,
     /// What its records show.
     pub view: StreamView,
     /// When it was created, in milliseconds since 1970.

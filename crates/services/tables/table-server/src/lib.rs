@@ -8,7 +8,7 @@
 //! | hold the memory of a read only while it can be answered | `read_memory` |
 //! | run the background work of leaders, and report on it | `upkeep`, `findings`, `metrics` |
 //! | keep revisions readable for SQL and feeds | `snapshot`, `holds` |
-//! | create a table with its stream | `streams` |
+//! | create a table with its stream, and count that in its size | `streams` |
 //!
 //! # Invariants
 //! - Every request of a client runs in [`Tables::run`], by rights that are as new as each group that it touches requires.

@@ -1,5 +1,6 @@
 //! Connects the rules of tables to this node's replicas and clocks.
 
+use crate::TableStreams;
 use crate::holds::Holds;
 use crate::limits::READERS_MAX;
 use crate::metrics::Counters;
@@ -8,7 +9,7 @@ use crate::workers::Queues;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::Duration;
 use synod_access::{
     Access, AccessControl, Calls, Context, Environment, Failure, GroupFinder, HistoryReader, Peers,
@@ -48,6 +49,8 @@ pub(crate) struct Shared {
     pub(crate) counters: Counters,
     pub(crate) peers: Arc<dyn Peers>,
     pub(crate) calls: Calls,
+    /// Weak, because the server of streams holds the tables.
+    pub(crate) streams: OnceLock<Weak<dyn TableStreams>>,
     /// Those of the tables with a quota that this node has lately written to, by id.
     sizes: RecentSizes<u64>,
     records: RecordCache,
@@ -96,6 +99,7 @@ impl Node {
             counters: Counters::default(),
             peers,
             calls: Calls::new(synod_access::Service::TABLES),
+            streams: OnceLock::new(),
             sizes: RecentSizes::default(),
             records: RecordCache::default(),
             readers: Semaphore::new(READERS_MAX),
@@ -136,7 +140,15 @@ impl Node {
     /// The size that counts towards the quota of a table.
     async fn measure(self, table: Table) -> Measured {
         let survey = Survey::take(Session::of_node(&self), Some(&table)).await.unwrap_or_default();
-        Measured { bytes: survey.size(&table).bytes, is_complete: survey.has_all_shards(&table) }
+        let mut size = Measured {
+            bytes: survey.size(&table).bytes,
+            is_complete: survey.has_all_shards(&table),
+        };
+        if let Some(streams) = self.stream_sizes(&[&table]).await.get(&table.id) {
+            size.bytes += streams.bytes;
+            size.is_complete &= streams.is_complete;
+        }
+        size
     }
 
     /// Creates the catalog and the table groups that the cluster lacks for its members, or to have `at_least` so many.

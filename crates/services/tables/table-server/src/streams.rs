@@ -1,10 +1,14 @@
 //! The interface to the streams of tables. The server of change feeds implements it, because it depends on this crate.
 
 use crate::Tables;
+use crate::node::Node;
 use crate::rights::needs_to_manage;
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use synod_access::Access;
+use std::collections::BTreeMap;
+use std::sync::Weak;
+use synod_access::{Access, Feature};
+use synod_service::quota::Measured;
 use synod_table_rules::{Cluster, Entry, Error, Result, Stream, StreamPage, StreamView, Table};
 
 /// The streams of all tables. It checks no rights.
@@ -27,6 +31,9 @@ pub trait TableStreams: std::fmt::Debug + Send + Sync {
     /// Deletes a stream with its records.
     fn remove<'a>(&'a self, stream: &'a Stream) -> BoxFuture<'a, Result<()>>;
 
+    /// The size of all streams of each of these tables, also of disabled ones, by the table's id. A table without any is left out.
+    fn sizes<'a>(&'a self, tables: &'a [&Table]) -> BoxFuture<'a, BTreeMap<u64, Measured>>;
+
     /// Reads up to `count_max` records from an offset on, and none if that is not retained. It first waits briefly for the changes
     /// that were acknowledged before this call.
     fn read<'a>(
@@ -46,7 +53,32 @@ async fn undo_stream(streams: &dyn TableStreams, stream: &Stream, error: Error) 
     streams.remove(stream).await.map_or(Error::Unknown, |()| error)
 }
 
+impl Node {
+    /// See [`Tables::stream_sizes`].
+    pub(crate) async fn stream_sizes(&self, tables: &[&Table]) -> BTreeMap<u64, Measured> {
+        // Otherwise a write would be admitted or refused depending on the release of its member.
+        if !self.shared.meta.status().supports(Feature::StreamQuota) {
+            return BTreeMap::new();
+        }
+        match self.shared.streams.get().and_then(Weak::upgrade) {
+            Some(streams) => streams.sizes(tables).await,
+            None => BTreeMap::new(),
+        }
+    }
+}
+
 impl Tables {
+    /// Lets the streams count towards the quotas of their tables. Call it once, before the node serves clients.
+    pub fn count_streams(&self, streams: Weak<dyn TableStreams>) {
+        let is_first = self.node.shared.streams.set(streams).is_ok();
+        assert!(is_first, "a node has one server for the streams of tables");
+    }
+
+    /// What the streams of each of these tables add to its size, by the table's id.
+    pub async fn stream_sizes(&self, tables: &[&Table]) -> BTreeMap<u64, Measured> {
+        self.node.stream_sizes(tables).await
+    }
+
     /// Creates a table with a stream.
     ///
     /// The stream comes first, so that the table never exists without it. If the node dies in between, the stream ends like that of a

@@ -145,6 +145,8 @@ async fn described(
 ) -> Result<Vec<pb::Table>, Status> {
     let (session, only) = (tables.as_node(), entries.first().filter(|_| entries.len() == 1));
     let survey = Survey::take(session, only.map(|it| &it.table)).await.map_err(status_of)?;
+    let streams =
+        tables.stream_sizes(&Vec::from_iter(entries.iter().map(|entry| &entry.table))).await;
     let (pool, members, mut groups) =
         (session.cluster.groups().map_err(status_of)?, call.access.members(), BTreeMap::new());
     let name =
@@ -195,7 +197,7 @@ async fn described(
         groups: table.shards.iter().map(|it| it.group).collect::<BTreeSet<_>>().len() as u32,
         is_splitting: table.moving.or_else(|| table.next_move(&pool.data, 0)).is_some(),
         items: survey.size(table).items,
-        bytes: survey.size(table).bytes,
+        bytes: survey.size(table).bytes + streams.get(&table.id).map_or(0, |size| size.bytes),
         created_ms: table.created_ms,
         quota_bytes: *quota_bytes,
     };

@@ -3,7 +3,7 @@
 use synod_access::FindingKind;
 use synod_items::{Item, Value};
 use synod_service::Finding;
-use synod_service::diagnosis::{about, naming, worst};
+use synod_service::diagnosis::{about, mebibytes, naming, worst};
 use synod_service::quota::QuotaUse;
 
 const ITEMS_NEVER_EXPIRE: FindingKind = FindingKind::new("items-never-expire");
@@ -30,11 +30,22 @@ pub(crate) fn find(samples: &[Sample]) -> Vec<Finding> {
     }))
 }
 
-pub(crate) fn quota_use(name: &str, used_bytes: u64, quota_bytes: u64) -> QuotaUse {
+pub(crate) fn quota_use(
+    name: &str,
+    item_bytes: u64,
+    stream_bytes: u64,
+    quota_bytes: u64,
+) -> QuotaUse {
     let text = "A table is near its quota, at which it refuses puts and updates.";
     let remedy = "Delete items, give them a time to live, or raise the quota with \
                   `synod table quota TABLE SIZE`.";
-    let warning = about(TABLE_NEARLY_FULL, format!("table {name}"), text, String::new())
+    let evidence = match stream_bytes {
+        0 => String::new(),
+        bytes => {
+            format!("Its stream has {}, in records that expire after a day.", mebibytes(bytes))
+        }
+    };
+    let warning = about(TABLE_NEARLY_FULL, format!("table {name}"), text, evidence)
         .remedy(remedy, &naming(&["table", "describe"], name));
-    QuotaUse { used_bytes, quota_bytes, warning }
+    QuotaUse { used_bytes: item_bytes + stream_bytes, quota_bytes, warning }
 }

@@ -26,14 +26,23 @@ pub fn add_calls(routes: Routes, base: &ServiceBase, tables: Option<Tables>) -> 
 
 impl RunningTables {
     async fn tables_with_quota(&self) -> Vec<QuotaUse> {
-        let entries = self.0.as_node().entries().unwrap_or_default();
-        if entries.iter().all(|entry| entry.quota_bytes.is_none()) {
+        let mut entries = self.0.as_node().entries().unwrap_or_default();
+        entries.retain(|entry| entry.quota_bytes.is_some());
+        if entries.is_empty() {
             return Vec::new();
         }
         let survey = Survey::take(self.0.as_node(), None).await.unwrap_or_default();
+        let streams =
+            self.0.stream_sizes(&Vec::from_iter(entries.iter().map(|entry| &entry.table))).await;
         let quota_use = |Entry { table, quota_bytes, .. }: &Entry| {
             let quota_bytes = (*quota_bytes)?;
-            Some(diagnosis::quota_use(&table.name, survey.size(table).bytes, quota_bytes))
+            let stream_bytes = streams.get(&table.id).map_or(0, |size| size.bytes);
+            Some(diagnosis::quota_use(
+                &table.name,
+                survey.size(table).bytes,
+                stream_bytes,
+                quota_bytes,
+            ))
         };
         entries.iter().filter_map(quota_use).collect()
     }

@@ -13,6 +13,7 @@ use std::sync::Arc;
 use synod_consensus::GroupId;
 use synod_feed_rules::{Follower, Interruption, Lane, Position};
 use synod_kafka_rules::feed::{Feed, Start, State};
+use synod_kafka_rules::replicas::Replicas;
 use synod_kafka_rules::settings::Settings;
 use synod_kafka_rules::topics::Topic;
 use synod_kafka_wire::records;
@@ -152,6 +153,7 @@ impl Sim {
         let [name, key_space, user, source_user] = Default::default();
         let feed = Some(Feed {
             table: None,
+            channel: None,
             key_space,
             source: PREFIX.into(),
             start,
@@ -175,6 +177,7 @@ impl Sim {
             settings: Settings::default(),
             created_ms: Some(0),
             quota_bytes: None,
+            replicas: Replicas::default(),
             feed,
         };
         self.streams.feeds.push(SimulatedFeed { topic, start });

@@ -47,6 +47,10 @@ impl TopicKeys {
         for stored in
             data.dated_batches(id, from.max(partition.start)..partition.end, READ_BYTES)?
         {
+            found.next = Some(stored.end()).filter(|next| *next < partition.end);
+            if stored.batch.is_marker() {
+                continue;
+            }
             for record in records::read(stored.batch.bytes(), usize::MAX)? {
                 let record = record?;
                 let offset = stored.first_offset + i64::from(record.offset_delta);
@@ -60,7 +64,6 @@ impl TopicKeys {
                     bytes += DELETION_BYTES + 5 * key.len();
                 }
             }
-            found.next = Some(stored.end()).filter(|next| *next < partition.end);
         }
         Ok(found)
     }

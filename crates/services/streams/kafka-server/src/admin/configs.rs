@@ -194,6 +194,7 @@ async fn alter(
     call.streams
         .change_topic(&call.access, (name, TopicUse::Manage), &|topics, _| {
             let before = topics.existing(name)?;
+            before.check_no_stream()?;
             let mut topic = Topic::clone(before);
             edit(&mut topic.settings)?;
             topic.settings.check()?;

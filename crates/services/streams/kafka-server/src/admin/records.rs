@@ -51,11 +51,12 @@ pub(crate) async fn delete_records(
 
 async fn trim(
     call: &Call,
-    Topic { name, settings, .. }: &Topic,
+    topic @ Topic { name, settings, .. }: &Topic,
     (id, group): (PartitionId, GroupId),
     offset: i64,
 ) -> Result<i64, Error> {
     check_writable(name)?;
+    topic.check_no_stream()?;
     if settings.compacts() && !settings.deletes() {
         return Err(Error::new(ErrorCode::POLICY_VIOLATION, ONLY_COMPACTED));
     }

@@ -61,44 +61,54 @@ impl ShardIterator {
     }
 }
 
-/// A `SequenceNumber`. Records have the odd ones, and a shard begins at an even one. So a consumer that reads *after* the beginning
-/// misses no record.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct SequenceNumber(u64);
+/// A `SequenceNumber`: the series of its stream, and 20 digits for the place in it. Records have the odd places, and a shard begins at
+/// an even one. So a consumer that reads *after* the beginning misses no record.
+#[derive(Clone, Copy)]
+pub(crate) struct SequenceNumber {
+    series: u64,
+    place: u64,
+}
 
 impl SequenceNumber {
-    /// Added to each, because clients insist on at least 21 digits.
-    const BASE: u128 = 10_u128.pow(20);
+    /// Clients insist on at least 21 digits.
+    const PLACES: u128 = 10_u128.pow(20);
 
-    pub(crate) fn before(offset: i64) -> Self {
-        Self(2 * offset.unsigned_abs())
+    pub(crate) fn before(stream: &Stream, offset: i64) -> Self {
+        Self { series: stream.series, place: 2 * offset.unsigned_abs() }
     }
 
-    pub(crate) fn of_record(offset: i64) -> Self {
-        Self(Self::before(offset).0 + 1)
+    pub(crate) fn of_record(stream: &Stream, offset: i64) -> Self {
+        let before = Self::before(stream, offset);
+        Self { place: before.place + 1, ..before }
     }
 
-    pub(crate) fn parse(text: &str) -> Result<Self, Invalid> {
-        let number = text.parse::<u128>().ok().and_then(|number| number.checked_sub(Self::BASE));
-        let number = number.and_then(|number| i64::try_from(number).ok());
-        number.map(|number| Self(number.unsigned_abs())).ok_or_else(Self::unknown)
+    /// Refuses a number of another stream, by which a consumer would skip records of this one.
+    pub(crate) fn parse(stream: &Stream, text: &str) -> Result<Self, Invalid> {
+        let number: u128 = text.parse().map_err(|_| Self::unknown())?;
+        if number / Self::PLACES != u128::from(stream.series) {
+            return Err(Self::unknown());
+        }
+        let place = i64::try_from(number % Self::PLACES).map_err(|_| Self::unknown())?;
+        Ok(Self { series: stream.series, place: place.unsigned_abs() })
     }
 
     pub(crate) fn unknown() -> Invalid {
-        invalid!("Invalid SequenceNumber: use that of a record of this shard")
+        invalid!(
+            "Invalid SequenceNumber: use that of a record of this shard, or read a new stream from TRIM_HORIZON"
+        )
     }
 
     /// The offset of the first record with this number or a greater one.
     pub(crate) fn offset_at(self) -> i64 {
-        (self.0 / 2).cast_signed()
+        (self.place / 2).cast_signed()
     }
 
     /// The offset of the first record with a greater number.
     pub(crate) fn offset_after(self) -> i64 {
-        self.0.div_ceil(2).cast_signed()
+        self.place.div_ceil(2).cast_signed()
     }
 
     pub(crate) fn text(self) -> String {
-        (Self::BASE + u128::from(self.0)).to_string()
+        format!("{}{:020}", self.series, self.place)
     }
 }

@@ -3,9 +3,9 @@
 use super::names::SequenceNumber;
 use serde::{Deserialize, Serialize};
 use synod_items::Item;
-use synod_table_rules::{Error, Result, StreamView};
+use synod_table_rules::{Error, Result, Stream, StreamView};
 
-/// It is read from a message of the feed, which always has both images.
+/// It is read from a message of the feed.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Record {
@@ -44,27 +44,28 @@ struct Identity {
 }
 
 impl Record {
-    pub(crate) fn of(offset: i64, message: &[u8], view: StreamView, region: &str) -> Result<Self> {
+    pub(crate) fn of(stream: &Stream, offset: i64, message: &[u8], region: &str) -> Result<Self> {
         let mut record: Self = serde_json::from_slice(message).map_err(|error| {
             Error::Fatal(format!("The record {offset} of a stream cannot be read: {error}"))
         })?;
         region.clone_into(&mut record.aws_region);
-        record.dynamodb.sequence_number = SequenceNumber::of_record(offset).text();
-        record.dynamodb.narrow_to(view);
+        record.dynamodb.sequence_number = SequenceNumber::of_record(stream, offset).text();
+        record.dynamodb.narrow_to(stream.view);
         Ok(record)
     }
 }
 
 impl Change {
+    /// A member of 0.5 stores both images, whatever the view.
     fn narrow_to(&mut self, view: StreamView) {
-        // The feed has left out images that were too large.
+        // Also if the feed has left out images that were too large.
         if self.stream_view_type == StreamView::KeysOnly.name() {
             return;
         }
-        if matches!(view, StreamView::KeysOnly | StreamView::OldImage) {
+        if !view.has_new_image() {
             self.new_image = None;
         }
-        if matches!(view, StreamView::KeysOnly | StreamView::NewImage) {
+        if !view.has_old_image() {
             self.old_image = None;
         }
         let images = self.new_image.iter().chain(&self.old_image);
