@@ -6,7 +6,7 @@ use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
 use synod_access::{Backend, Context};
-use synod_auth::Realm;
+use synod_auth::{ROOT, Realm};
 use synod_consensus::GroupId;
 use synod_files_server::{Files, Possessions};
 use synod_frontend::Frontend;
@@ -81,6 +81,8 @@ impl Revoker {
             return Ok(Leftovers::Grants);
         }
         let has_feed = match &self.feeds {
+            // A file that is applied without a user gives its feeds to `root`, who may not exist yet.
+            Some(_) if realm == Realm::Cluster && name == ROOT => false,
             Some(feeds) => !feeds.running_as(realm, name).await?.is_empty(),
             None => false,
         };
