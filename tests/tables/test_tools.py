@@ -5,6 +5,7 @@ import http.client
 import pathlib
 import shlex
 import shutil
+import subprocess
 from typing import Any
 
 import pytest
@@ -12,7 +13,9 @@ import pytest
 from tests.backups.stores import second_synod
 from tests.docs.shell import run_script
 from tests.files import clients
+from tests.harness.checks import TIMEOUT_SECONDS
 from tests.harness.installs import conda_package, conda_program
+from tests.harness.processes import clean_environment
 from tests.harness.run import Run
 from tests.tables.client import Dynamo, Item, Refused, dynamo
 from tests.tables.test_commits import BEFORE_GUIDE
@@ -49,7 +52,7 @@ def test_encryption_is_accepted_and_reported_only_while_it_is_true(run: Run) -> 
             client.create("orders", "id:S", SSESpecification=ENCRYPTED)
         restart("--dynamodb-encrypted-disks")
         client.create("orders", "id:S", SSESpecification=ENCRYPTED)
-        assert encryption(client) == {"Status": "ENABLED"}
+        assert encryption(client) == {"Status": "ENABLED", "SSEType": "KMS"}
         with_key = ENCRYPTED | {"KMSMasterKeyId": KEY_ARN}
         with pytest.raises(Refused, match="KMSMasterKeyId"):
             client.call("UpdateTable", TableName="orders", SSESpecification=with_key)
@@ -93,17 +96,54 @@ tofu plan -no-color
 """
 
 
-def test_opentofu_applies_a_table_in_synod_dev(synod: str, directory: pathlib.Path) -> None:
-    """With Amazon's provider. A second plan is empty."""
+def install_opentofu(directory: pathlib.Path, module: str) -> pathlib.Path:
+    """Copies a module, and writes settings.tfrc, which names Amazon's provider. Returns the program."""
     tofu = conda_program(clients.BUILD, "tofu", "1.11.5", "opentofu")
     provider = next(conda_package(BUILD, "terraform-provider-aws", "6.46.0").rglob("terraform-provider-aws_*"))
     (directory / "settings.tfrc").write_text(
         f'provider_installation {{\n  dev_overrides {{\n    "hashicorp/aws" = "{provider.parent}"\n  }}\n}}\n')
-    shutil.copy(SOURCES / "orders.tf", directory)
+    shutil.copy(SOURCES / module, directory)
+    return tofu
+
+
+def test_opentofu_applies_a_table_in_synod_dev(synod: str, directory: pathlib.Path) -> None:
+    """With Amazon's provider. A second plan is empty."""
+    tofu = install_opentofu(directory, "orders.tf")
     (directory / "synod").symlink_to(synod)
     path = f"PATH=$PWD:{shlex.quote(str(tofu.parent))}:$PATH"
     printed = run_script("\n".join([path, BEFORE_GUIDE, APPLY_AND_PLAN]), directory)
     assert ":table/orders/stream/" in printed and "No changes." in printed, printed
+
+
+@pytest.mark.timeout(1200)
+def test_opentofu_reads_every_setting_back(run: Run) -> None:
+    """A plan is empty after the tables are created, after each setting has changed, and after a change of copies."""
+    program = install_opentofu(run.directory, "settings.tf")
+    with run.cluster("--dynamodb-emulate-protection", ports=("dynamodb",), size=5, user=None) as cluster:
+        environment = clean_environment(run.directory) | {
+            "TF_CLI_CONFIG_FILE": str(run.directory / "settings.tfrc"), "TF_VAR_endpoint": dynamo(cluster).url}
+
+        def tofu(*words: str) -> str:
+            ended = subprocess.run([program, *words, "-no-color"], cwd=run.directory, env=environment, text=True,
+                                   capture_output=True, timeout=5 * TIMEOUT_SECONDS)
+            assert ended.returncode == 0, ended.stdout + ended.stderr
+            return ended.stdout
+
+        for is_changed in ("false", "true"):
+            environment["TF_VAR_is_changed"] = is_changed
+            assert "0 destroyed" in tofu("apply", "-auto-approve")
+            tofu("plan", "-detailed-exitcode")
+        assert cluster.read("cluster", "copies")["copies"] == 3
+        cluster.run("cluster", "copies", "5", "--wait")
+        tofu("plan", "-detailed-exitcode")
+
+
+def test_an_unsupported_operation_says_so_whatever_its_size(run: Run) -> None:
+    with run.cluster(ports=("dynamodb",), size=1, user=None) as cluster:
+        for count in (1, 10):
+            statement = {"Statement": "INSERT INTO orders VALUE ?", "Parameters": [{"S": "x" * 300_000}]}
+            with pytest.raises(Refused, match="UnknownOperationException: BatchExecuteStatement is not supported"):
+                dynamo(cluster).call("BatchExecuteStatement", Statements=[statement] * count)
 
 
 def ask(client: Dynamo, method: str, headers: dict[str, str]) -> tuple[int, dict[str, str]]:

@@ -2,7 +2,7 @@
 
 use crate::reply::{push, seconds, without_nulls};
 use crate::service::Call;
-use crate::settings::{BillingMode, Settings, Throughput};
+use crate::settings::{Settings, Throughput};
 use crate::streams::specification;
 use serde_json::{Value, json};
 use synod_table_rules::{Entry, IndexKind, KeySchema, Stream, Survey};
@@ -32,14 +32,12 @@ pub(crate) fn description(
         "TableId": format!("{:08x}-0000-4000-8000-{:012x}", table.id >> 32, table.id as u32),
         "KeySchema": key_schema(&table.key), "AttributeDefinitions": attributes,
         "ItemCount": size.items, "TableSizeBytes": size.bytes, "DeletionProtectionEnabled": settings.is_protected,
+        "BillingModeSummary": { "BillingMode": settings.billing_mode },
         "TableClassSummary": settings.class.map(|it| json!({ "TableClass": it })),
         "SSEDescription": settings.encryption.as_ref().map(|it| it.description(call.protection)),
     });
     if let Some(stream) = stream {
         specification::describe(&mut described, stream, &call.region);
-    }
-    if settings.billing_mode == BillingMode::PayPerRequest {
-        described["BillingModeSummary"] = json!({ "BillingMode": settings.billing_mode });
     }
     add_throughput(&mut described, settings.throughput.remove("").unwrap_or_default());
     for index in table.named_indexes() {

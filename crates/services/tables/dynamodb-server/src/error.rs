@@ -6,6 +6,7 @@ use http::StatusCode;
 use serde_json::{Value, json};
 use synod_frontend::Outcome;
 use synod_frontend::accounting::{Cause, RequestError};
+use synod_frontend::limits::BODY_TIMEOUT;
 use synod_items::Invalid;
 use synod_table_rules::Error as TableError;
 
@@ -13,6 +14,7 @@ pub(crate) type Result<T> = std::result::Result<T, Error>;
 
 const INTERNAL: &str = "InternalServerError";
 const UNAVAILABLE: &str = "ServiceUnavailable";
+const REQUEST_TIMEOUT: &str = "RequestTimeoutException";
 const NOT_FOUND: &str = "ResourceNotFoundException";
 const TABLE_NOT_FOUND: &str = "TableNotFoundException";
 
@@ -35,6 +37,14 @@ impl Error {
         }
     }
 
+    /// The SDKs retry this code.
+    pub(crate) fn incomplete_request() -> Self {
+        let text = format!(
+            "The request has not arrived whole within {BODY_TIMEOUT:?}. Nothing was written: try again"
+        );
+        Self::new(REQUEST_TIMEOUT, text)
+    }
+
     /// The operations about backups have another code for a missing table.
     pub(crate) fn about_backups(mut self) -> Self {
         if self.code == NOT_FOUND {
@@ -47,6 +57,7 @@ impl Error {
         match self.code {
             INTERNAL => StatusCode::INTERNAL_SERVER_ERROR,
             UNAVAILABLE => StatusCode::SERVICE_UNAVAILABLE,
+            REQUEST_TIMEOUT => StatusCode::REQUEST_TIMEOUT,
             _ => StatusCode::BAD_REQUEST,
         }
     }

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::fmt;
 use std::sync::Arc;
+use synod_access::Feature;
 use synod_items::{Invalid, ensure};
 use synod_table_rules::{Entry, Table};
 
@@ -67,6 +68,9 @@ pub(crate) struct EncryptionSpecification {
 pub(crate) struct Encryption {
     /// The id of a key in Amazon's KMS.
     key: Option<String>,
+    /// The `SSEType` of the request, from cluster version 6 on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    kind: Option<String>,
 }
 
 impl EncryptionSpecification {
@@ -83,7 +87,9 @@ impl EncryptionSpecification {
             self.key.iter().all(|key| (1..=KEY_ID_BYTES_MAX).contains(&key.len())),
             "The KMSMasterKeyId of SSESpecification must have 1 to {KEY_ID_BYTES_MAX} bytes"
         );
-        let encryption = Encryption { key: self.key.clone() };
+        let stores_kind = call.frontend.as_node().status().supports(Feature::ReportedSettings);
+        let kind = self.kind.clone().filter(|_| stores_kind);
+        let encryption = Encryption { key: self.key.clone(), kind };
         encryption.check(call.protection)?;
         Ok(Some(encryption))
     }
@@ -111,7 +117,7 @@ impl Encryption {
         if self.check(protection).is_err() {
             return Value::Null;
         }
-        let kind = protection.is_emulated.then_some("KMS");
+        let kind = self.kind.as_deref().or(protection.is_emulated.then_some("KMS"));
         without_nulls(json!({ "Status": "ENABLED", "SSEType": kind, "KMSMasterKeyArn": self.key }))
     }
 }

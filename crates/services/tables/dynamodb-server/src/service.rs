@@ -12,7 +12,7 @@ use http::header::{CONNECTION, CONTENT_TYPE, HOST};
 use http::request::Parts;
 use http::{HeaderValue, Method, Request, Response, StatusCode};
 use http_body::Body as _;
-use http_body_util::{BodyExt, Full, Limited};
+use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use synod_access::{Access, Availability};
@@ -228,27 +228,23 @@ impl Service {
         seen: &Seen,
         throttle: &HttpThrottle<'_>,
     ) -> Result<Vec<u8>> {
-        let bytes_max = if operation.as_ref().is_ok_and(|it| it.read_bytes.is_some()) {
-            BATCH_BYTES_MAX
-        } else {
+        // An unsupported operation may have items, and its client should not hear that they are too large.
+        let bytes_max = if operation.as_ref().is_ok_and(|it| it.read_bytes.is_none()) {
             DEFINITION_BYTES_MAX
+        } else {
+            BATCH_BYTES_MAX
         };
         let declared =
             body.size_hint().exact().map_or(bytes_max, |it| it.try_into().unwrap_or(usize::MAX));
-        let refused = || {
-            invalid!(
-                "The size of the request must not exceed {} MiB, and it must arrive whole within {BODY_TIMEOUT:?}",
-                bytes_max >> 20
-            )
-        };
-        ensure!(declared <= bytes_max, "{}", refused());
+        let too_large =
+            || invalid!("The size of the request must not exceed {} MiB", bytes_max >> 20);
+        ensure!(declared <= bytes_max, "{}", too_large());
         let mut body_memory = reserve(&self.frontend.memory.dynamodb_requests, declared).await?;
-        let text = timeout(BODY_TIMEOUT, Limited::new(body, bytes_max).collect())
-            .await
-            .ok()
-            .and_then(|it| it.ok())
-            .ok_or_else(refused)?
-            .to_bytes();
+        let text = match timeout(BODY_TIMEOUT, Limited::new(body, bytes_max).collect()).await {
+            Ok(Ok(whole)) => whole.to_bytes(),
+            Ok(Err(error)) if error.is::<LengthLimitError>() => return Err(too_large().into()),
+            Ok(Err(_)) | Err(_) => return Err(Error::incomplete_request()),
+        };
         body_memory.resize(text.len());
         // Only now, so that the connection stays usable.
         let (operation, pool) = (operation?, &self.frontend.memory.dynamodb_responses);
@@ -257,8 +253,13 @@ impl Service {
         }
         let (user, region) = authenticate(&self.frontend, parts, &text, operation.name).await?;
         seen.user.get_or_init(|| user.clone());
-        let admitted = throttle.admit(&user, text.len() as u64, WAIT_MAX).await;
-        admitted.map_err(|reason| Error::new("ThrottlingException", reason))?;
+        // Terraform and Amazon's lock client use an item as their lock.
+        if operation.name == "DeleteItem" {
+            throttle.admit_release(&user).await;
+        } else {
+            let admitted = throttle.admit(&user, text.len() as u64, WAIT_MAX).await;
+            admitted.map_err(|reason| Error::new("ThrottlingException", reason))?;
+        }
         if pool.used_bytes() > pool.limit_bytes() {
             timeout(WAIT_TIMEOUT, pool.until_within_limit())
                 .await

@@ -106,6 +106,14 @@ impl Settings {
         json!(self).to_string().into()
     }
 
+    /// The limits of on-demand throughput end with their mode: no request would remove them afterwards.
+    pub(crate) fn set_billing_mode(&mut self, mode: BillingMode) {
+        if (self.billing_mode, mode) == (BillingMode::PayPerRequest, BillingMode::Provisioned) {
+            self.throughput.values_mut().for_each(|throughput| throughput.on_demand = None);
+        }
+        self.billing_mode = mode;
+    }
+
     pub(crate) fn add_tags(&mut self, tags: &[Tag]) -> synod_table_rules::Result<()> {
         let (key_max, value_max) = TAG_CHARS_MAX;
         for Tag { key, value } in tags {

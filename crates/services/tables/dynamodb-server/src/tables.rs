@@ -192,7 +192,9 @@ impl Definition {
             names.len() == self.attributes().count(),
             "AttributeDefinitions has a duplicate AttributeName"
         );
-        settings.billing_mode = self.billing_mode.unwrap_or(settings.billing_mode);
+        if let Some(mode) = self.billing_mode {
+            settings.set_billing_mode(mode);
+        }
         settings.class = self.table_class.or(settings.class);
         settings.is_protected = self.deletion_protection_enabled.unwrap_or(settings.is_protected);
         settings.add_tags(self.tags.as_deref().unwrap_or_default())?;
@@ -381,7 +383,9 @@ pub(crate) async fn delete(call: &Call<'_>, request: Named) -> Result<Value> {
     let entry = call
         .manage(name, |user| async move { call.tables.delete(&user, name, check).await })
         .await?;
-    let described = description(call, &entry, None, &Survey::default(), "DELETING");
+    // The table is gone, so the request has succeeded even if its stream cannot be found now.
+    let stream = specification::latest(call, &entry.table).await.unwrap_or_default();
+    let described = description(call, &entry, stream.as_ref(), &Survey::default(), "DELETING");
     Ok(json!({ "TableDescription": described }))
 }
 
