@@ -23,7 +23,7 @@ def test_opendal(run: Run) -> None:
         Bucket(gateway, "versions").create().set_versioning()
         cluster.run("files", "bucket", BUCKET, "--quota=6MiB")
         for bucket in (BUCKET, "sealed", "versions"):
-            words = [webhdfs(cluster, "n1").http_url(), cluster.directory / "file", f"{bucket}/out"]
+            words = [webhdfs(cluster, "n1").http_url(), f"{cluster.directory}/file", f"{bucket}/out"]
             output_of([python, SOURCES / "streamed.py", *words], clean_environment(cluster.directory))
             gateway.expect_content(f"{bucket}/out", content)
             files = [key for key in gateway.names(bucket) if not key.endswith("/")]

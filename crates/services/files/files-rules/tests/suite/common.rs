@@ -7,7 +7,7 @@ use synod_consensus::{Ballot, EntryKind, GroupId, Origin};
 use synod_files_rules::{
     Blob, BucketChange, Conditions, Content, Decision, Digests, Entry, Error, Hasher, Leased,
     ListRequest, Listed, Name, Now, Object, Path, Piece, Properties, PutOptions, Stamp, State,
-    VersionId, WriterId,
+    Usage, VersionId, WriterId,
 };
 use synod_mvcc::{Applied, Command, KeySpace};
 use synod_storage::MemoryEngine;
@@ -18,12 +18,14 @@ pub(crate) const WRITER: Leased = Leased::Writer(WriterId(14));
 pub(crate) struct Group {
     space: KeySpace,
     drawn: Cell<u64>,
+    /// `false` for a cluster before version 6.
+    pub(crate) indexes_sharing: bool,
 }
 
 impl Group {
     pub(crate) fn empty() -> Self {
         let space = KeySpace::open(Arc::new(MemoryEngine::new()), GroupId(16), 1).unwrap();
-        Self { space, drawn: Cell::new(0) }
+        Self { space, drawn: Cell::new(0), indexes_sharing: true }
     }
 
     /// With a bucket and a writer.
@@ -41,7 +43,12 @@ impl Group {
     pub(crate) fn now(&self) -> Now {
         self.drawn.set(self.drawn.get() + 1);
         let time_ms = 1000 * self.drawn.get();
-        Now { time_ms, write_id: self.drawn.get(), confirmed_ms: Some(time_ms) }
+        Now {
+            time_ms,
+            write_id: self.drawn.get(),
+            confirmed_ms: Some(time_ms),
+            indexes_sharing: self.indexes_sharing,
+        }
     }
 
     pub(crate) fn pass_days(&self, days: u64) {
@@ -150,6 +157,19 @@ impl Group {
     pub(crate) fn rename(&mut self, from: &str, to: &str) -> Object {
         self.run(|state, now| state.rename(&name(from), &name(to), &Conditions::default(), now))
             .unwrap()
+    }
+
+    /// Appends a piece to the blob of a file.
+    pub(crate) fn append(&mut self, key: &str, size: u64) -> Object {
+        let begun = self.object(key).unwrap();
+        let contents = [Content::Piece(self.piece(size))];
+        self.run(|state, now| state.append(&name(key), &begun, (begun.blob, &contents), now))
+            .unwrap()
+    }
+
+    /// What counts towards the bucket's quota.
+    pub(crate) fn total_bytes(&self) -> u64 {
+        self.state().count_tally().unwrap().buckets.get(BUCKET).map_or(0, Usage::total_bytes)
     }
 
     pub(crate) fn rename_directory(&mut self, from: &str, to: &str) {

@@ -98,6 +98,7 @@ fn the_records_of_cluster_version_4_keep_their_format() {
 #[test]
 fn the_records_of_cluster_version_5_keep_their_format() {
     let mut group = Group::new();
+    group.indexes_sharing = false;
     group.put("a/file", &inline("text"));
     group.rename_directory("a", "b");
     let stamped = records(&group);
@@ -106,6 +107,19 @@ fn the_records_of_cluster_version_5_keep_their_format() {
     group.erase("b/file", synod_files_rules::VersionId::Null);
     expect_test::expect_file!["../golden/records-5.txt"]
         .assert_eq(&format!("{stamped}\n{}", records(&group)));
+}
+
+#[test]
+fn the_index_of_sharers_keeps_its_format() {
+    let mut group = Group::new();
+    group.change(&BucketChange::Versioning(true));
+    group.put("a", &inline("text"));
+    group.rename("a", "b");
+    assert!(group.commit(&group.state().index_old_sharers(group.now()).unwrap().unwrap()));
+    let tally = group.state().count_tally().unwrap();
+    assert!(group.commit(&group.state().save_tally(&tally).unwrap()));
+    assert_eq!(group.state().saved_tally().unwrap().unwrap().buckets, tally.buckets);
+    expect_test::expect_file!["../golden/records-6-sharers.txt"].assert_eq(&records(&group));
 }
 
 fn hex(bytes: &[u8]) -> String {

@@ -5,8 +5,8 @@ use synod_files_rules::limits::{
     ABORTED_UPLOADS_MAX, DAY_MS, ENTRY_BYTES_MAX, ENTRY_KEYS_MAX, PART_BYTES_MIN,
 };
 use synod_files_rules::{
-    Blob, BucketChange, CompletedPart, Completion, Conditions, Decision, Entry, Error, Lifecycle,
-    Now, Object, Piece, PieceId, Refusal, Rule, Upload,
+    Blob, BucketChange, CompletedPart, Completion, Conditions, Decision, Digests, Entry, Error,
+    Key, Lifecycle, Now, Object, Piece, PieceId, Refusal, Rule, Upload,
 };
 
 fn begin(group: &mut Group) -> Blob {
@@ -44,6 +44,32 @@ fn a_completion_must_list_parts_that_form_an_object() {
     assert_eq!((object.runs.len(), object.etag.parts), (2, 3));
     assert_eq!(complete(&mut group, blob, &[&one, &two, &five]), Ok(object), "it can be repeated");
     assert_eq!(complete(&mut group, blob, &[&one]), Err(Refusal::NoSuchUpload.into()));
+}
+
+#[test]
+fn an_upload_that_became_encrypted_stays_so_and_completes_without_plain_parts() {
+    let mut group = Group::new();
+    let blob = begin(&mut group);
+    let listed = add(&mut group, blob, 1, 5);
+    let (key, id) = (name("key"), PieceId { blob, part: 1 });
+    let late =
+        group.entry(|state, _| state.put_part(&key, PieceId { blob, part: 2 }, &group.piece(9)));
+    let mut tally = group.state().count_tally().unwrap();
+    group.put("other", &synod_files_rules::Content::Piece(group.piece(70)));
+    let [first, second] = [2, 3].map(|salt| Key([1; 32]).envelope(false, [salt; 16]));
+    for envelope in [first, second] {
+        group.run(|state, _| state.encrypt_upload(&key, blob, envelope)).unwrap();
+    }
+    assert!(!group.commit(&late), "it would write the upload as it was");
+    assert!(tally.follow(&group.state()).unwrap());
+    assert_eq!(tally.buckets[BUCKET].upload_bytes, 5);
+    assert_eq!(complete(&mut group, blob, &[&listed]), Err(Refusal::EncryptionBegan.into()));
+
+    let plain = group.state().piece(id).unwrap().unwrap();
+    let sealed =
+        Piece { digests: Digests { sealed_crc64: Some(1), ..plain.digests }, ..group.piece(0) };
+    group.run(|state, _| state.put_part(&key, id, &sealed)).unwrap();
+    assert_eq!(complete(&mut group, blob, &[&listed]).unwrap().properties.envelope, Some(first));
 }
 
 #[test]

@@ -1,8 +1,9 @@
-//! Versions that share a blob keep their bytes, and the last one frees them, however late entries and collections arrive.
+//! Versions that share a blob keep their bytes, and the last one frees them, however late entries and collections arrive. Their
+//! bucket counts those bytes once.
 
 use crate::common::{BUCKET, Group, inline, name};
 use proptest::prelude::*;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use synod_files_rules::{BucketChange, Conditions, Content, Decision, Entry, Error, Path, Refusal};
 use synod_mvcc::{Command, KeyRange, Range};
 
@@ -70,12 +71,23 @@ fn decide(group: &Group, request: &Request) -> Option<Command> {
     }
 }
 
+/// The size of the largest version of each blob.
+fn bytes_of_blobs(group: &Group) -> u64 {
+    let mut largest = BTreeMap::<_, u64>::new();
+    for (_, object) in group.versions() {
+        let size = largest.entry(object.blob).or_default();
+        *size = object.size.max(*size);
+    }
+    largest.values().sum()
+}
+
 proptest! {
     #[test]
     fn every_version_has_its_bytes_and_none_are_left(steps in prop::collection::vec((requests(), 0..3), 1..50)) {
         let mut group = Group::new();
         group.change(&BucketChange::Versioning(true));
         let mut late = None;
+        let mut tally = group.state().count_tally().unwrap();
         for (request, delay) in steps {
             let Some(decided) = decide(&group, &request) else { continue };
             let Some(due) = (if delay == 0 { late.replace(decided) } else { Some(decided) }) else { continue };
@@ -84,6 +96,9 @@ proptest! {
             prop_assert_eq!((check.broken, check.orphans), (0, 0));
             let live: BTreeSet<_> = group.versions().iter().map(|(_, object)| object.blob).collect();
             prop_assert!(group.state().deleted_among(&live).unwrap().is_empty());
+            prop_assert!(tally.follow(&group.state()).unwrap());
+            prop_assert_eq!(&tally, &group.state().count_tally().unwrap());
+            prop_assert_eq!(group.total_bytes(), bytes_of_blobs(&group));
         }
         for (key, object) in group.versions() {
             group.erase(&key, object.version.id());

@@ -107,7 +107,9 @@ proptest! {
             prop_assert!(tally.follow(&group.state()).unwrap());
             prop_assert_eq!(&tally, &group.state().count_tally().unwrap());
             let bytes = tally.buckets.get(BUCKET).map_or(0, |it| it.total_bytes());
-            prop_assert_eq!(bytes, expected.iter().filter_map(|(_, it)| it.1).sum::<u64>());
+            let sizes = group.versions().into_iter().map(|(_, object)| (object.blob, object.size));
+            let blobs: BTreeMap<_, _> = sizes.collect();
+            prop_assert_eq!(bytes, blobs.values().sum::<u64>());
         }
         group.collect();
     }

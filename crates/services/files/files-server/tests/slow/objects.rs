@@ -134,3 +134,22 @@ async fn a_body_of_another_size_creates_nothing() {
     assert_eq!(gateway.get("key").await, Err(Refusal::NoSuchKey.into()));
     cluster.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_undeletion_copies_what_is_too_large_for_one_put() {
+    let cluster = Cluster::start(&["n1"]).await;
+    let gateway = cluster.at("n1");
+    let Gateway { files, access } = &gateway;
+    let versioning = synod_files_server::BucketChange::Versioning(true);
+    files.change_bucket(access, BUCKET, &versioning).await.unwrap();
+    // In these tests, a piece of a copy has the smallest size of a part.
+    let bytes = content(PART_BYTES_MIN as usize + 1);
+    let at_ms = gateway.put("key", &bytes).await.unwrap().modified_ms;
+    gateway.put("key", b"overwritten").await.unwrap();
+    files.delete(access, &Deletion::of(name("key"))).await.unwrap();
+    let undeleted = files.undelete(access, [BUCKET, "", ""].map(Into::into), at_ms).await.unwrap();
+    assert_eq!(undeleted.objects, 1);
+    assert_eq!(files.open(access, name("key")).await.unwrap().object().etag.parts, 2);
+    assert!(gateway.get("key").await.unwrap() == bytes);
+    cluster.stop().await;
+}
