@@ -3,7 +3,7 @@
 use crate::encoding::hex;
 use crate::error::{Code, Result, quoted};
 use crate::limits::{LIFECYCLE_RULES_MAX, OBJECT_TAGS_MAX, RULE_ID_CHARS_MAX};
-use crate::properties::{tags_in, write_tags};
+use crate::properties::{tags_in_order, write_tags};
 use crate::time::{parse_xml_time, xml_time};
 use crate::xml::{Document, Element, Writer, malformed};
 use std::collections::BTreeSet;
@@ -57,8 +57,9 @@ fn parse_rule(element: &Element) -> Result<Rule> {
             let joined = filter.child("And", &CONDITIONS[1..])?;
             rule.has_needless_and = joined.is_some_and(|joined| joined.children.len() < 2);
             let all = joined.unwrap_or(filter);
-            (rule.prefix, rule.tags) =
-                (all.text_of("Prefix")?.map(Into::into), tags_in(all, OBJECT_TAGS_MAX)?);
+            rule.prefix = all.text_of("Prefix")?.map(Into::into);
+            // OpenTofu sends them in any order, and waits until it reads that order back.
+            rule.tags = tags_in_order(all, OBJECT_TAGS_MAX)?;
             (rule.size_above, rule.size_below) =
                 (all.number(CONDITIONS[3])?, all.number(CONDITIONS[4])?);
         }
@@ -152,5 +153,29 @@ fn write_rule(xml: &mut Writer, rule: &Rule) {
         xml.element("AbortIncompleteMultipartUpload", |xml| {
             _ = xml.text("DaysAfterInitiation", days)
         });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_filter_reads_back_as_it_was_sent() {
+        let tag = |key| format!("<Tag><Key>{key}</Key><Value>1</Value></Tag>");
+        for filter in [
+            String::new(),
+            tag("a"),
+            format!("<And>{}</And>", tag("a")),
+            format!("<And>{}{}</And>", tag("z"), tag("a")),
+        ] {
+            let rule = format!(
+                "<Rule><ID>a</ID><Status>Enabled</Status><Filter>{filter}</Filter>\
+                 <Expiration><Days>1</Days></Expiration></Rule>"
+            );
+            let sent = format!("<LifecycleConfiguration>{rule}</LifecycleConfiguration>");
+            let read = document(&parse(sent.as_bytes()).unwrap()).without_declaration();
+            assert!(read.contains(&rule), "{read}");
+        }
     }
 }

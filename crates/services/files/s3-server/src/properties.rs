@@ -98,13 +98,23 @@ pub(crate) fn parse_tagging(bytes: &[u8], count_max: usize) -> Result<Tags> {
     tags_in(root.child("TagSet", &["Tag"])?.ok_or_else(|| root.lacks("TagSet"))?, count_max)
 }
 
-/// The children `Tag` of an element.
+/// The children `Tag` of an element, by key.
 pub(crate) fn tags_in(parent: &Element, count_max: usize) -> Result<Tags> {
+    checked(tag_elements(parent)?, count_max)
+}
+
+/// The children `Tag` of an element, in their order.
+pub(crate) fn tags_in_order(parent: &Element, count_max: usize) -> Result<Tags> {
+    let tags = tag_elements(parent)?;
+    checked(tags.clone(), count_max).map(|_| tags)
+}
+
+fn tag_elements(parent: &Element) -> Result<Tags> {
     let tag = |it: &Element| {
         it.allow_only(&["Key", "Value"])?;
         Ok((it.required("Key")?.to_owned(), it.text_of("Value")?.unwrap_or_default().to_owned()))
     };
-    checked(parent.all("Tag").map(tag).collect::<Result<_>>()?, count_max)
+    parent.all("Tag").map(tag).collect()
 }
 
 fn checked(mut tags: Tags, count_max: usize) -> Result<Tags> {
