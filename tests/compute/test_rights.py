@@ -120,6 +120,21 @@ def test_policy_conditions(run: Run) -> None:
         expect(ended.returncode == REFUSED and "policy" in ended.stderr, f"{select}: {ended}")
 
 
+def test_policy_denies_a_tag(run: Run) -> None:
+    """A query reads no file that has a denied tag, and all others."""
+    with run.cluster(size=1) as cluster:
+        bucket, select = Bucket(cluster.gateway("n1"), BUCKET), f"SELECT * FROM '{OWN}words/'"
+        cluster.run("sql", f"COPY (SELECT 'text' AS word) TO '{OWN}words/a.parquet'")
+        secret = {"StringEquals": {"s3:ExistingObjectTag/class": "secret"}}
+        denial = statement("Deny", "*", "s3:GetObject", f"{BUCKET}/*")
+        bucket.try_policy(conditional(denial, secret)).expect(204, "a policy")
+        assert cluster.read("sql", select) == [{"word": "text"}]
+        tags = "<TagSet><Tag><Key>class</Key><Value>secret</Value></Tag></TagSet>"
+        bucket.set("tagging", tags, "ann/words/a.parquet")
+        ended = cluster.attempt("sql", select)
+        expect(ended.returncode == REFUSED and "policy" in ended.stderr, f"{select}: {ended}")
+
+
 @pytest.mark.smoke
 def test_policy_denies_one_file(run: Run) -> None:
     """No directory, pattern, table or view leads to a file that a policy denies, even if the leader has it cached."""

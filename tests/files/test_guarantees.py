@@ -27,7 +27,7 @@ FILES_MIN = 4
 OTHER_CALLS = set("""allows_now bucket bucket_for buckets change_bucket check check_access children create_bucket
     create_bucket_with delete_bucket document end_restore hold item list list_uploads list_versions lost parts
     require require_to_delete require_to_empty_bucket status summary change_definition definition
-    definitions change_disk disks""".split())
+    definitions change_disk disks listen""".split())
 # A scheduled backup reads as the node, and for no user. An offline restore fills an empty cluster, and a rehearsal
 # reads that.
 WITHOUT_USER = {"backup-server:export", "backup-server:open", "backup-server:read_stored",
