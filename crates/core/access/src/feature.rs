@@ -26,11 +26,11 @@ pub enum Feature {
     /// Bucket policies with tags, the delimiter, or every resource.
     PolicyElements,
     /// The index by which a bucket counts shared bytes once, and uploads that become encrypted after their start.
-    SharedPieces,
+    SharedBytes,
     /// The channel of a feed's creator, in the feed's record.
     FeedChannel,
     /// Streams of tables that count in their quota, and have sequence numbers of their own.
-    StreamQuota,
+    ScopedStreams,
     /// Offsets in commits that name the incarnation of their topic.
     OffsetTopicId,
 }
@@ -48,9 +48,9 @@ impl Feature {
             | Self::SharedCalls
             | Self::ReportedSettings
             | Self::PolicyElements
-            | Self::SharedPieces
+            | Self::SharedBytes
             | Self::FeedChannel
-            | Self::StreamQuota
+            | Self::ScopedStreams
             | Self::OffsetTopicId => after_the_minimum::<6>(),
         }
     }

@@ -26,6 +26,7 @@ pub struct Table {
     /// Of the shards whose groups have responded.
     #[prost(uint64, tag = "9")]
     pub items: u64,
+    /// Of those shards, and of the table's streams.
     #[prost(uint64, tag = "10")]
     pub bytes: u64,
     #[prost(uint64, tag = "11")]

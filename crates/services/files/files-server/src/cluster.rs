@@ -43,7 +43,7 @@ impl Cluster {
 
     pub(crate) async fn now(&self) -> Result<Now, Error> {
         let (time_ms, write_id) = (self.clock().stamp_ms().await, u64::from_le_bytes(draw()?));
-        let indexes_sharing = self.supports(Feature::SharedPieces);
+        let indexes_sharing = self.supports(Feature::SharedBytes);
         Ok(Now { time_ms, write_id, confirmed_ms: self.clock().confirmed_ms(), indexes_sharing })
     }
 

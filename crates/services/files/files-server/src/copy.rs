@@ -46,7 +46,7 @@ impl Files {
         // A member of an older release would complete such an upload with its plain parts.
         if has_master_key(source)
             && key.is_none()
-            && self.shared.cluster.supports(Feature::SharedPieces)
+            && self.shared.cluster.supports(Feature::SharedBytes)
         {
             self.encrypt_upload(access, &name, part.0).await?;
         }

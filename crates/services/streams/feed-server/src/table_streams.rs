@@ -270,7 +270,7 @@ impl Feeds {
     fn new_series(&self, table: &Table) -> Option<u64> {
         let now_ms = self.node.environment().clock.now_ms();
         let series = now_ms * SERIES_PER_MILLISECOND + table.id % SERIES_PER_MILLISECOND;
-        self.node.status().supports(Feature::StreamQuota).then_some(series)
+        self.node.status().supports(Feature::ScopedStreams).then_some(series)
     }
 
     async fn create_stream(

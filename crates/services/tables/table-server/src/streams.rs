@@ -57,7 +57,7 @@ impl Node {
     /// See [`Tables::stream_sizes`].
     pub(crate) async fn stream_sizes(&self, tables: &[&Table]) -> BTreeMap<u64, Measured> {
         // Otherwise a write would be admitted or refused depending on the release of its member.
-        if !self.shared.meta.status().supports(Feature::StreamQuota) {
+        if !self.shared.meta.status().supports(Feature::ScopedStreams) {
             return BTreeMap::new();
         }
         match self.shared.streams.get().and_then(Weak::upgrade) {
