@@ -11,12 +11,12 @@ import pytest
 from tests.checkers.history import NotDone
 from tests.cluster.floods import CLIENTS, NODE, PORTS, TABLE, TOPIC, App, application, flooding, kafka_client, prepare
 from tests.harness.checks import TIMEOUT_SECONDS, eventually, wait_for
-from tests.harness.cluster import BUCKET, Cluster
+from tests.harness.cluster import BUCKET, CLIENT_PORT, Cluster
 from tests.harness.run import Run
 from tests.harness.s3 import KIB, Content
 from tests.streams.test_rights import expect_audited
 from tests.swarming.etcd import below, encoded
-from tests.swarming.libraries import aws, kafka
+from tests.swarming.libraries import aws, grpc, kafka
 from tests.tables.client import dynamo, item
 
 REQUESTS_PER_SECOND = 4
@@ -183,6 +183,25 @@ def test_a_small_request_is_not_refused_for_a_large_one(shop: App) -> None:
         request()
         assert throttled(shop.cluster, "delayed") > delayed
     assert throttled(shop.cluster, "refused") == 0
+
+
+def test_large_puts_do_not_stop_renewals(shop: App) -> None:
+    """Puts that wait for their turns leave room in their connection's window. One at a time, they are only slowed down."""
+    lease = int(shop.etcd().call("lease/grant", TTL=8, ID=1)["ID"])
+    options = {"metadata": [("token", shop.etcd().connection.headers["Authorization"])], "timeout": TIMEOUT_SECONDS}
+    channel = shop.stack.enter_context(grpc().insecure_channel(f"{shop.cluster.host(NODE)}:{CLIENT_PORT}"))
+    put, renew = channel.unary_unary("/etcdserverpb.KV/Put"), channel.stream_stream("/etcdserverpb.Lease/LeaseKeepAlive")
+    # The key `k`, and a value of 1 MiB.
+    large = b"\x0a\x01k\x12\x80\x80\x40" + bytes(1024 * KIB)
+    shop.limit("--bytes=100KiB")
+    puts = [put.future(large, **options) for _ in range(12)]
+    while not all(future.done() for future in puts):
+        next(renew(iter([bytes([8, lease])]), **options))
+        time.sleep(0.5)
+    shop.limit("--bytes=400KiB")
+    assert int(shop.etcd().call("lease/timetolive", ID=lease)["TTL"]) != -1
+    for _ in range(3):
+        put(large, **options)
 
 
 def test_a_zookeeper_session_outlasts_its_backlog(shop: App) -> None:

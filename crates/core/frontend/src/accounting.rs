@@ -11,6 +11,7 @@
 //! - Nothing runs while there are no requests.
 //! - Clients and objects never reach `/metrics`.
 
+mod backlog;
 mod buckets;
 mod entry;
 mod http_throttle;

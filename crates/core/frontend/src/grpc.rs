@@ -18,6 +18,7 @@ mod fast_path;
 mod health;
 mod message;
 mod oversize;
+mod preview;
 mod releases;
 mod throttling;
 

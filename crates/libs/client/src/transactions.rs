@@ -242,10 +242,12 @@ impl Transactions {
         };
         match self.client.call(Kind::Read, send).await {
             Ok(response) => Ok(response.id),
-            // A member of release 0.5.
+            // A member of release 0.5, which admits only administrators to an unknown method. If the user really lacks the right to
+            // the topic, the commit is refused.
             Err(Error::Refused(refusal))
-                if refusal.code == Code::Unimplemented
-                    && !refusal.message.starts_with("synod: ") =>
+                if refusal.code == Code::PermissionDenied
+                    || (refusal.code == Code::Unimplemented
+                        && !refusal.message.starts_with("synod: ")) =>
             {
                 Ok(Bytes::new())
             }

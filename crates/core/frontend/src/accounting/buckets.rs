@@ -12,9 +12,6 @@ const BURST: Duration = Duration::from_secs(1);
 /// More debt is forgiven, so no request waits longer. Kafka's clients give up after 30 seconds.
 const DEBT_MAX: Duration = Duration::from_secs(20);
 
-/// A request up to this size is never refused for the bytes of other requests. A larger one would hold its memory while it waits.
-const SMALL_REQUEST_BYTES_MAX: u64 = 16 << 10;
-
 /// One rate.
 #[derive(Clone, Copy, Debug, Default)]
 struct Bucket {
@@ -61,16 +58,16 @@ impl Buckets {
     }
 
     /// Charges a request, and returns how long it must wait. If that would be longer than `wait_max`, it charges nothing and returns
-    /// `None`. But a small request waits for the bytes of earlier ones however long that takes.
+    /// `None`. With `awaits_bytes`, only the limit of requests can cause that.
     pub(super) fn reserve(
         &mut self,
         now: Duration,
         bytes: u64,
         wait_max: Duration,
+        awaits_bytes: bool,
     ) -> Option<Duration> {
         let wait = self.wait(now);
-        let is_small = bytes <= SMALL_REQUEST_BYTES_MAX;
-        let refusable_wait = if is_small { self.requests.debt(now) } else { wait };
+        let refusable_wait = if awaits_bytes { self.requests.debt(now) } else { wait };
         if refusable_wait > wait_max {
             return None;
         }
@@ -104,7 +101,7 @@ mod tests {
     }
 
     /// How many requests begin within 100 seconds, if each client sends its next one at once, or a second after a refusal.
-    fn flood(mut buckets: Buckets, clients: usize, bytes: u64) -> u64 {
+    fn flood(mut buckets: Buckets, clients: usize, awaits_bytes: bool) -> u64 {
         let mut ready_at = vec![Duration::ZERO; clients];
         let mut begun = 0;
         loop {
@@ -112,7 +109,7 @@ mod tests {
             if *client >= 100 * SECOND {
                 return begun;
             }
-            let wait = buckets.reserve(*client, bytes, SECOND);
+            let wait = buckets.reserve(*client, 1000, SECOND, awaits_bytes);
             *client += wait.unwrap_or(SECOND);
             if wait.is_some() && *client < 100 * SECOND {
                 begun += 1;
@@ -123,9 +120,9 @@ mod tests {
     #[test]
     fn any_number_of_clients_gets_the_lower_limit_and_one_burst() {
         for clients in [1, 10, 300] {
-            for (requests, sizes) in [(50, 0), (0, 50), (50, 500), (500, 50)] {
-                for bytes in [1000, 100_000] {
-                    let begun = flood(buckets(requests, sizes * bytes), clients, bytes);
+            for (requests, bytes) in [(50, 0), (0, 50_000), (50, 500_000), (500, 50_000)] {
+                for awaits_bytes in [false, true] {
+                    let begun = flood(buckets(requests, bytes), clients, awaits_bytes);
                     assert!((4950..=5051).contains(&begun), "{begun} of {clients} clients");
                 }
             }
@@ -136,14 +133,17 @@ mod tests {
     fn a_client_below_its_limits_never_waits() {
         let mut buckets = buckets(10, 1000);
         for step in 0..1000 {
-            assert_eq!(buckets.reserve(step * SECOND / 10, 100, SECOND), Some(Duration::ZERO));
+            assert_eq!(
+                buckets.reserve(step * SECOND / 10, 100, SECOND, false),
+                Some(Duration::ZERO)
+            );
         }
     }
 
     #[test]
     fn idle_time_saves_only_one_burst() {
         let mut buckets = buckets(10, 0);
-        let admit = || buckets.reserve(3600 * SECOND, 0, Duration::ZERO);
+        let admit = || buckets.reserve(3600 * SECOND, 0, Duration::ZERO, true);
         assert_eq!(std::iter::from_fn(admit).count(), 11);
     }
 
@@ -151,16 +151,16 @@ mod tests {
     fn a_refusal_costs_nothing() {
         let mut buckets = buckets(0, 1000);
         assert_eq!(buckets.charge_bytes(Duration::ZERO, 4000), 3 * SECOND);
-        assert_eq!(buckets.reserve(Duration::ZERO, SMALL_REQUEST_BYTES_MAX + 1, SECOND), None);
+        assert_eq!(buckets.reserve(Duration::ZERO, 1000, SECOND, false), None);
         assert_eq!(buckets.wait(SECOND), 2 * SECOND);
         assert!(buckets.are_full(4 * SECOND));
     }
 
     #[test]
-    fn a_small_request_waits_for_the_bytes_of_others_and_is_not_refused() {
+    fn a_request_can_wait_for_the_bytes_of_others() {
         let mut buckets = buckets(500, 1000);
         assert_eq!(buckets.charge_bytes(Duration::ZERO, 16_000), 15 * SECOND);
-        assert_eq!(buckets.reserve(Duration::ZERO, 100, SECOND), Some(15 * SECOND));
+        assert_eq!(buckets.reserve(Duration::ZERO, 100, SECOND, true), Some(15 * SECOND));
     }
 
     #[test]

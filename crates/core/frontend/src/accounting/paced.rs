@@ -34,7 +34,7 @@ impl Throttle {
         self.paced(body, true)
     }
 
-    /// Charges the messages of one direction of a gRPC call. Only a stream is paced: a single message passes at once, and its bytes
+    /// Charges the messages of a gRPC call. Only a stream is paced: a single message passes at once, and its bytes
     /// delay the user's next requests.
     pub(crate) fn pace_messages(&self, body: Body, is_stream: bool) -> Body {
         if is_stream {

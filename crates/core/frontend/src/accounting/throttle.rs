@@ -8,6 +8,7 @@
 //! - A refused request had no effect, and is not charged.
 //! - A release is never refused, and waits for at most [`WAIT_MAX`].
 
+use super::backlog::Backlog;
 use super::buckets::Buckets;
 use super::{Accounting, NodeAccounts};
 use crate::metrics::lock;
@@ -40,6 +41,7 @@ pub(super) struct Throttles {
 #[derive(Debug, Default)]
 struct Consumption {
     buckets: Buckets,
+    backlog: Backlog,
     connections: u64,
 }
 
@@ -82,6 +84,12 @@ struct ConnectionState {
 struct CountedConnection {
     node: Arc<NodeAccounts>,
     user: String,
+}
+
+/// A request in the [`Consumption::backlog`] of its user.
+struct WaitingRequest<'a> {
+    throttle: &'a Throttle,
+    bytes: u64,
 }
 
 impl Default for Throttles {
@@ -130,12 +138,14 @@ impl Throttle {
     /// Waits for the turn of a request, of which `bytes` are known so far.
     ///
     /// # Errors
-    /// That would take longer than `wait_max`, because of the number of earlier requests or, for a large request, their bytes.
+    /// That would take longer than `wait_max`, because of the number of earlier requests, or because of their bytes if the backlog is full.
     pub async fn admit_request(&self, bytes: u64, wait_max: Duration) -> Result<(), Throttled> {
         let Some(wait) = self.reserve_within(bytes, wait_max) else {
             return Err(self.refuse(Throttled::Rate).await);
         };
         if !wait.is_zero() {
+            self.update(|user, _| user.backlog.add(bytes));
+            let _waiting = WaitingRequest { throttle: self, bytes };
             sleep(wait).await;
         }
         Ok(())
@@ -176,7 +186,9 @@ impl Throttle {
     }
 
     fn reserve_within(&self, bytes: u64, wait_max: Duration) -> Option<Duration> {
-        let wait = self.update(|user, now| user.buckets.reserve(now, bytes, wait_max))?;
+        let wait = self.update(|user, now| {
+            user.buckets.reserve(now, bytes, wait_max, user.backlog.has_room(bytes))
+        })?;
         if !wait.is_zero() {
             lock(&self.node.throttles.counts).entry(self.protocol).or_default().delayed += 1;
         }
@@ -217,7 +229,9 @@ impl Throttle {
         let now = self.node.throttles.started.elapsed();
         if !users.contains_key(self.user()) {
             // Deleted users must not pile up.
-            users.retain(|_, user| user.connections > 0 || !user.buckets.are_full(now));
+            users.retain(|_, user| {
+                user.connections > 0 || !user.backlog.is_empty() || !user.buckets.are_full(now)
+            });
             users.insert(self.user().to_owned(), Consumption::default());
         }
         let user = users.get_mut(self.user()).expect("it was just added");
@@ -230,6 +244,12 @@ impl UserConnection {
     /// Whether it was one too many for a user.
     pub(crate) fn was_refused(&self) -> bool {
         self.0.was_refused.load(Ordering::Relaxed)
+    }
+}
+
+impl Drop for WaitingRequest<'_> {
+    fn drop(&mut self) {
+        self.throttle.update(|user, _| user.backlog.remove(self.bytes));
     }
 }
 

@@ -9,8 +9,10 @@
 mod body;
 
 use super::audit::{FirstMessage, GrpcCall, ONLY_SHOWING, address_of};
+use super::definitions::service_at;
 use super::errors::withdrawn_from_job;
 use super::method_at;
+use super::preview::Preview;
 use super::throttling::{await_turn, throttle_of};
 use crate::administration::Administration;
 use crate::dialect::Dialect;
@@ -94,12 +96,17 @@ where
         let (mut inner, frontend) = (self.inner.clone(), Arc::clone(&self.frontend));
         Box::pin(async move {
             if let Some(throttle) = &throttle {
-                let request = (&head, &mut body);
+                let preview = if streams_requests {
+                    body = throttle.pace_messages(body, true);
+                    Preview::default()
+                } else {
+                    Preview::read(&mut body).await
+                };
+                let request = (&head, preview);
                 let turn = await_turn(throttle, &frontend, &access, request, status_of).await;
                 if let Err(refusal) = turn {
                     return Ok(refusal.into_http());
                 }
-                body = throttle.pace_messages(body, streams_requests);
             }
             let request = Request::from_parts(head, body);
             let mut response = match method {
@@ -127,7 +134,7 @@ where
     }
 }
 
-/// Calls a service outside of the API.
+/// Calls a method outside of the API.
 async fn call_foreign<S>(
     access: &Access,
     status_of: fn(Failure) -> Status,
@@ -137,7 +144,10 @@ async fn call_foreign<S>(
 where
     S: Service<Request<Body>, Response = Response<Body>, Error = Infallible>,
 {
-    let is_for_users = FOR_USERS.iter().any(|it| request.uri().path().starts_with(it));
+    let path = request.uri().path();
+    // A service of the API only says that it lacks the method.
+    let is_for_users =
+        service_at(path).is_some() || FOR_USERS.iter().any(|it| path.starts_with(it));
     let admitted =
         if is_for_users { access.require_login().await } else { access.require_root().await };
     if let Err(failure) = admitted {

@@ -1,6 +1,6 @@
 //! The definitions of the API, by which calls are counted, audited and translated from JSON.
 
-use prost_reflect::{DescriptorPool, MethodDescriptor};
+use prost_reflect::{DescriptorPool, MethodDescriptor, ServiceDescriptor};
 use std::sync::LazyLock;
 
 /// All definitions of the API.
@@ -10,6 +10,12 @@ pub fn pool() -> &'static DescriptorPool {
         DescriptorPool::decode(synod_api::DESCRIPTORS).expect("the build wrote these descriptors")
     });
     &POOL
+}
+
+/// The service of the API that a gRPC path names.
+pub(super) fn service_at(path: &str) -> Option<ServiceDescriptor> {
+    let (service, _) = path.strip_prefix('/')?.split_once('/')?;
+    pool().get_service_by_name(service)
 }
 
 /// The method of the API that a gRPC path names.

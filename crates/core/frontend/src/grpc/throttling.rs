@@ -1,13 +1,13 @@
 //! Holds the gRPC calls of a user to the user's limits. The wait for a turn comes before the counters of calls, so it is no latency.
 
 use super::audit::address_of;
+use super::preview::Preview;
 use super::releases::is_release;
 use crate::accounting::{Throttle, Throttled, WAIT_MAX};
 use crate::frontend::Frontend;
 use crate::metrics::{AccountedCall, GRPC_PROTOCOL};
 use synod_access::{Access, Failure, Refused};
 use synod_auth::Need;
-use tonic::body::Body;
 use tonic::codegen::http::request::Parts;
 use tonic::{Code, Status};
 
@@ -26,19 +26,22 @@ pub(super) fn throttle_of(frontend: &Frontend, access: &Access, path: &str) -> O
     (!is_exempt).then_some(throttle)
 }
 
-/// Waits for the turn of a call, and accounts its refusal.
+/// Waits for the turn of a call, and charges the message of its preview. Accounts a refusal.
 pub(super) async fn await_turn(
     throttle: &Throttle,
     frontend: &Frontend,
     access: &Access,
-    (head, body): (&Parts, &mut Body),
+    (head, preview): (&Parts, Preview),
     status_of: fn(Failure) -> Status,
 ) -> Result<(), Status> {
-    if is_release(head.uri.path(), body).await {
+    let (is_release, bytes) =
+        (is_release(head.uri.path(), preview.message()), preview.message_bytes());
+    drop(preview);
+    if is_release {
         throttle.admit_release().await;
         return Ok(());
     }
-    let status = match throttle.admit_over_http(head.extensions.get(), 0, WAIT_MAX).await {
+    let status = match throttle.admit_over_http(head.extensions.get(), bytes, WAIT_MAX).await {
         Ok(()) => return Ok(()),
         // Clients recognize etcd's text.
         Err(Throttled::Rate) => status_of(Failure::Refused(Refused::TooManyRequests)),
