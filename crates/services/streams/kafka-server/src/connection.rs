@@ -189,8 +189,11 @@ impl Connection {
                         request,
                     );
                 }
-                let response = bad.response().ok_or_else(|| invalid(bad.to_string()))?;
-                return Ok(ready(Ok(response)).boxed());
+                if !bad.has_response() {
+                    return Err(invalid(bad.to_string()));
+                }
+                // It can be far larger than its request, so it is made only when it is written.
+                return Ok(async move { Ok(bad.response().unwrap_or_default()) }.boxed());
             }
         };
         self.client_id.clone_from(&header.client_id);

@@ -54,6 +54,12 @@ pub enum Problem {
 }
 
 impl BadRequest {
+    /// Whether there is a [response](Self::response).
+    #[must_use]
+    pub fn has_response(&self) -> bool {
+        matches!(&self.problem, Problem::Unsupported(request) if request.has_response())
+    }
+
     /// The frame to respond with; `None` if the server must close the connection.
     #[must_use]
     pub fn response(&self) -> Option<Vec<Bytes>> {

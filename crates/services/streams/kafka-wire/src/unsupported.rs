@@ -61,9 +61,7 @@ impl Unsupported {
         }
         let mut writer = Writer::new(self.version);
         self.correlation_id.write(&mut writer);
-        let fits =
-            |layout: &&Layout| layout.key == self.key && layout.versions.contains(&self.version);
-        let Some(layout) = LAYOUTS.iter().find(fits) else {
+        let Some(layout) = self.layout() else {
             ErrorCode::UNSUPPORTED_VERSION.write(&mut writer);
             return Some(writer.finish());
         };
@@ -75,6 +73,16 @@ impl Unsupported {
         writer.no_tagged_fields();
         repeated.write(layout.response, &self.to_string(), &mut writer);
         Some(writer.finish())
+    }
+
+    pub(crate) fn has_response(&self) -> bool {
+        self.layout().is_none_or(|layout| !self.read(layout).expects_no_response)
+    }
+
+    fn layout(&self) -> Option<&'static Layout> {
+        LAYOUTS
+            .iter()
+            .find(|layout| layout.key == self.key && layout.versions.contains(&self.version))
     }
 
     /// This response has version 0, which every client reads.
