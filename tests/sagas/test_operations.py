@@ -70,14 +70,12 @@ def test_an_ambiguous_response_ships_nothing(run: Run) -> None:
     with Service().running() as service, run.nodes(SAGAS_ON_LOOPBACK, size=1) as cluster:
         api = start(cluster)
         api.expect(409, "submit", saga("wrapped", service.url, "refuse-wrapped", "ship", wait_result=True))
-        for name, reason in (("vague", "outside of `dtm_result`"), ("accept", "202 does not say")):
-            api.expect(200, "submit", saga(name, service.url, name, "ship"))
-            eventually(lambda: expect(reason in cluster.run("saga", "show", name), f"{name} shows no reason"))
-            expect(api.status(name) == "submitted", f"{name} has ended")
+        api.expect(200, "submit", saga("vague", service.url, "vague", "ship"))
+        eventually(lambda: expect("outside of `dtm_result`" in cluster.run("saga", "show", "vague"), "no reason"))
+        expect(api.status("vague") == "submitted", "the saga has ended")
         expect(all(it.path != "/ship" for calls in service.calls.values() for it in calls), f"{service.calls}")
 
-        message = {"trans_type": "msg", "steps": [{"action": f"{service.url}/accept"}], "payloads": ["{}"]}
-        api.expect(200, "submit", {"gid": "message", **message, "wait_result": True})
+        message = {"trans_type": "msg", "steps": [{"action": f"{service.url}/ok"}], "payloads": ["{}"]}
         asking = {"gid": "asking", **message, "query_prepared": f"{service.url}/vague", "timeout_to_fail": 1}
         api.expect(200, "prepare", asking)
         eventually(lambda: expect("outside of" in cluster.run("saga", "show", "asking"), "the query has no reason"))

@@ -110,7 +110,7 @@ class Service(http.server.ThreadingHTTPServer):
     """Responds as the path says; `-once` and `later` apply to the first call of each operation."""
 
     RESPONSES = {"refuse": (409, "no"), "refuse-in-body": (200, '{"dtm_result": "FAILURE"}'), "fail": (500, "<b>"),
-                 "later": (425, ""), "busy": (425, ""), "redirect": (307, ""), "accept": (202, ""),
+                 "later": (425, ""), "busy": (425, ""), "redirect": (307, ""),
                  "refuse-wrapped": (200, '{"data": {"dtmResult": "FAILURE"}}'), "vague": (200, '{"state": "FAILURE"}')}
     request_queue_size = 256
 

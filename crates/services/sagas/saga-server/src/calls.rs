@@ -16,7 +16,7 @@ use http::{HeaderName, HeaderValue, Method, Request};
 use outcome::outcome;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use std::time::Duration;
-use synod_saga_rules::{Call, Definition, Kind, Outcome, Task};
+use synod_saga_rules::{Call, Definition, Outcome};
 
 /// Everything but the unreserved characters of RFC 3986.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
@@ -25,7 +25,6 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'
 pub(crate) struct Prepared {
     request: Result<Request<Bytes>, String>,
     timeout: Duration,
-    delivers_message: bool,
 }
 
 impl Prepared {
@@ -38,8 +37,7 @@ impl Prepared {
     ) -> Self {
         let build = |()| request(gid, definition, call).map_err(|error| error.to_string());
         let timeout = Duration::from_secs(definition.options.request_timeout_seconds().into());
-        let delivers_message = definition.kind == Kind::Message && call.task != Task::Query;
-        Self { request: allowed.check(&call.url).and_then(build), timeout, delivers_message }
+        Self { request: allowed.check(&call.url).and_then(build), timeout }
     }
 
     pub(crate) async fn send(self, transport: &dyn Transport) -> Outcome {
@@ -48,7 +46,7 @@ impl Prepared {
             Err(reason) => return Outcome::Unknown(reason),
         };
         match transport.send(request, self.timeout).await {
-            Ok(response) => outcome(&response, self.delivers_message),
+            Ok(response) => outcome(&response),
             Err(reason) => Outcome::Unknown(reason),
         }
     }

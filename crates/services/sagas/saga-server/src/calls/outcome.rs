@@ -25,8 +25,7 @@ const FIELD: &[u8] = b"dtmresult";
 /// The bytes before a word in which the field's name is looked for. They bound the work for a body that repeats the word.
 const FIELD_DISTANCE_BYTES_MAX: usize = 64;
 
-/// `delivers_message` says that the service only has to accept the call, and not to finish it.
-pub(super) fn outcome(response: &Response<Bytes>, delivers_message: bool) -> Outcome {
+pub(super) fn outcome(response: &Response<Bytes>) -> Outcome {
     let (status, body) = (response.status(), String::from_utf8_lossy(response.body()));
     let body = body.trim_start_matches('\u{feff}').trim();
     let quoted = &body[..body.floor_char_boundary(QUOTED_BYTES_MAX)];
@@ -44,15 +43,39 @@ pub(super) fn outcome(response: &Response<Bytes>, delivers_message: bool) -> Out
     if !status.is_success() {
         return Outcome::Unknown(text);
     }
-    match doubt_in_head(response, delivers_message).or_else(|| doubt_in_body(body)) {
+    match doubt_in_head(response).or_else(|| doubt_in_body(body)) {
         Some(doubt) => Outcome::Unknown(format!("{doubt}: {text}")),
         None => Outcome::Done,
     }
 }
 
 fn has_result(body: &str, word: &str) -> bool {
+    if !body.contains(word) {
+        return false;
+    }
+    // Such a body may echo any text, so only a real field overrules its success.
+    if let Ok(json) = serde_json::from_str::<Value>(body)
+        && json["dtm_result"] == SUCCESS
+    {
+        return has_field(&json, word);
+    }
     let is_value = |(position, _)| ends_with_field(&body.as_bytes()[..position]);
     body.trim_matches('"') == word || body.match_indices(word).any(is_value)
+}
+
+/// Whether some spelling of the field has this value, at any depth. The parser has limited the depth.
+fn has_field(json: &Value, word: &str) -> bool {
+    let is_field = |name: &str| {
+        let letters = name.bytes().filter(u8::is_ascii_alphanumeric);
+        letters.map(|letter| letter.to_ascii_lowercase()).eq(FIELD.iter().copied())
+    };
+    match json {
+        Value::Object(fields) => fields
+            .iter()
+            .any(|(name, value)| (value == word && is_field(name)) || has_field(value, word)),
+        Value::Array(values) => values.iter().any(|value| has_field(value, word)),
+        _ => false,
+    }
 }
 
 /// Skips all punctuation, so it also finds the field in XML, in a form, and in JSON within a string of JSON.
@@ -66,16 +89,11 @@ fn ends_with_field(text: &[u8]) -> bool {
 }
 
 /// Why a status 2xx may not mean success.
-fn doubt_in_head(response: &Response<Bytes>, delivers_message: bool) -> Option<&'static str> {
+fn doubt_in_head(response: &Response<Bytes>) -> Option<&'static str> {
     let differs = |name, usual: &str| {
         let value = response.headers().get(name);
         value.is_some_and(|value| !value.as_bytes().eq_ignore_ascii_case(usual.as_bytes()))
     };
-    if response.status() == StatusCode::ACCEPTED && !delivers_message {
-        return Some(
-            "202 does not say that the step is done; respond with 200 once it is, and with 425 before",
-        );
-    }
     if differs("grpc-status", "0") {
         return Some("the header grpc-status reports an error");
     }
@@ -120,7 +138,7 @@ mod tests {
     #[track_caller]
     fn assert_means(expected: &str, responses: &[(u16, &str)]) {
         for (status, body) in responses {
-            let found = format!("{:?}", outcome(&response(*status, body), false));
+            let found = format!("{:?}", outcome(&response(*status, body)));
             assert!(found.starts_with(expected), "{status} {body}: {found}");
         }
     }
@@ -131,6 +149,7 @@ mod tests {
             "Done",
             &[
                 (200, ""),
+                (202, ""),
                 (204, ""),
                 (201, r#"{"order": 1}"#),
                 (200, "[INFO] no failure"),
@@ -138,6 +157,8 @@ mod tests {
                 (200, r#"{"dtm_result": null}"#),
                 (200, r#"{"data": {"dtmResult": "SUCCESS"}}"#),
                 (200, r#"{"dtm_result": "SUCCESS", "note": "FAILURE"}"#),
+                (200, r#"{"dtm_result": "SUCCESS", "note": "dtm result: FAILURE"}"#),
+                (200, r#"{"dtm_result": "SUCCESS", "previous_dtm_result": "ONGOING"}"#),
             ],
         );
     }
@@ -177,7 +198,6 @@ mod tests {
                 (200, r#"{"dtm_result": "failure"}"#),
                 (200, r#"{"dtm_result": false}"#),
                 (200, r#"{"dtm_result": "FAIL"#),
-                (202, ""),
                 (302, "FAILURE"),
                 (404, ""),
                 (500, r#"{"dtm_result": "SUCCESS"}"#),
@@ -186,12 +206,7 @@ mod tests {
         for (name, value) in [("content-encoding", "gzip"), ("grpc-status", "10")] {
             let mut response = response(200, "?");
             response.headers_mut().insert(name, value.parse().unwrap());
-            assert!(matches!(outcome(&response, false), Outcome::Unknown(_)), "{name}");
+            assert!(matches!(outcome(&response), Outcome::Unknown(_)), "{name}");
         }
-    }
-
-    #[test]
-    fn a_message_is_delivered_once_it_is_accepted() {
-        assert_eq!(outcome(&response(202, ""), true), Outcome::Done);
     }
 }
