@@ -102,10 +102,17 @@ impl Restore {
 /// Asks for the replicas that the topic's clients had asked for.
 async fn restore_replicas(client: &Client, name: &str, topic: &Topic) {
     let indexes = (0..).take(topic.partitions.len());
-    let assignments: BTreeMap<_, _> =
+    let mut assignments: BTreeMap<_, _> =
         indexes.filter_map(|index| Some((index, topic.replicas.assignment(index)?))).collect();
     if assignments.is_empty() {
         return;
+    }
+    if client.reassign(name, &assignments).await.is_ok() {
+        return;
+    }
+    // They may name brokers that this cluster lacks. Their number matters most, and the lowest ids are always accepted.
+    for brokers in assignments.values_mut() {
+        *brokers = (1..).take(brokers.len()).collect();
     }
     if let Err(error) = client.reassign(name, &assignments).await {
         eprintln!(
