@@ -103,7 +103,9 @@ impl Saved {
             Document::Location => true,
             Document::Cors | Document::Tags => false,
         };
-        bucket.settings.has_bucket_key || documents.iter().any(is_new)
+        bucket.settings.has_bucket_key
+            || bucket.settings.names_mfa_delete
+            || documents.iter().any(is_new)
     }
 
     /// Whether a release without cluster version 4 would restore it in part, or not at all.

@@ -22,6 +22,8 @@ pub enum BucketChange {
     Lifecycle(Option<Lifecycle>),
     /// Enables or suspends versioning.
     Versioning(bool),
+    /// Enables or suspends versioning, and sets [`Settings::names_mfa_delete`].
+    VersioningWithMfaDelete(bool),
     /// See [`Settings::block`].
     Block(Option<PublicAccessBlock>),
     /// See [`Settings::has_public_acl`].
@@ -52,6 +54,7 @@ impl BucketChange {
     #[must_use]
     pub fn without_reported_settings(mut self) -> Self {
         match &mut self {
+            Self::VersioningWithMfaDelete(is_enabled) => return Self::Versioning(*is_enabled),
             Self::EncryptionWithBucketKey => return Self::Encryption(true),
             Self::Lifecycle(Some(Lifecycle(rules))) => {
                 rules.iter_mut().for_each(|rule| rule.has_needless_and = false);
@@ -70,7 +73,7 @@ impl BucketChange {
             Self::Policy(Some(_)) => Action::PUT_BUCKET_POLICY,
             Self::Policy(None) => Action::DELETE_BUCKET_POLICY,
             Self::Lifecycle(_) => Action::PUT_LIFECYCLE,
-            Self::Versioning(_) => Action::PUT_VERSIONING,
+            Self::Versioning(_) | Self::VersioningWithMfaDelete(_) => Action::PUT_VERSIONING,
             Self::Block(_) => Action::PUT_PUBLIC_ACCESS_BLOCK,
             Self::PublicAcl(_) => Action::PUT_BUCKET_ACL,
             Self::Lock(_) => Action::PUT_LOCK_CONFIGURATION,
@@ -102,6 +105,9 @@ impl BucketChange {
             Self::Versioning(true) => Settings { versioning: Versioning::Enabled, ..old },
             Self::Versioning(false) if old.has_lock => return Err(Refusal::LockNeedsVersioning),
             Self::Versioning(false) => Settings { versioning: Versioning::Suspended, ..old },
+            Self::VersioningWithMfaDelete(is_enabled) => {
+                Settings { names_mfa_delete: true, ..Self::Versioning(is_enabled).applied_to(old)? }
+            }
             Self::Block(block) => Settings { block, ..old },
             Self::PublicAcl(true) if old.blocked().refuses_acls => {
                 return Err(Refusal::PublicAccessBlocked);

@@ -14,6 +14,9 @@ use synod_codec::{DecodeError, Reader, Writer};
 /// The format version of every record.
 const VERSION: u8 = 1;
 
+/// Set in the versioning of a bucket with [`Settings::names_mfa_delete`], from cluster version 6 on.
+const MFA_DELETE_BIT: u8 = 0x80;
+
 /// The default encryption of a bucket with [`Settings::has_bucket_key`], from cluster version 6 on.
 const BUCKET_KEY_TAG: u8 = 2;
 
@@ -120,8 +123,11 @@ impl Upload {
             out.u8(algorithm as u8).u8(kind as u8);
         }
         write_headers(&mut out, &self.headers);
-        if self.properties != Properties::default() {
+        if self.properties != Properties::default() || self.credit_bytes > 0 {
             write_properties(&mut out, &self.properties);
+        }
+        if self.credit_bytes > 0 {
+            out.varint(self.credit_bytes);
         }
         out.into_bytes()
     }
@@ -133,6 +139,7 @@ impl Upload {
             checksum: optional(fields, |it| Ok((read_algorithm(it)?, read_type(it)?)))?,
             headers: read_headers(fields)?,
             properties: extension(fields, read_properties)?,
+            credit_bytes: extension(fields, Reader::varint)?,
         })
     }
 }
@@ -192,7 +199,8 @@ pub(crate) fn decode_bucket(bytes: Bytes) -> Result<(u64, Settings), DecodeError
 }
 
 pub(crate) fn write_settings(out: &mut Writer, settings: Settings) {
-    out.u8(settings.versioning as u8).bool(settings.block.is_some());
+    let mfa_delete = if settings.names_mfa_delete { MFA_DELETE_BIT } else { 0 };
+    out.u8(settings.versioning as u8 | mfa_delete).bool(settings.block.is_some());
     if let Some(block) = settings.block {
         out.bool(block.refuses_acls)
             .bool(block.ignores_acls)
@@ -213,8 +221,9 @@ pub(crate) fn read_settings(fields: &mut Reader) -> Result<Settings, DecodeError
     let tag = fields.u8()?;
     let versioning = [Versioning::Never, Versioning::Enabled, Versioning::Suspended]
         .into_iter()
-        .find(|it| *it as u8 == tag);
+        .find(|it| *it as u8 == tag & !MFA_DELETE_BIT);
     let settings = Settings {
+        names_mfa_delete: tag & MFA_DELETE_BIT != 0,
         versioning: versioning.ok_or(DecodeError::UnknownTag("versioning", tag.into()))?,
         block: optional(fields, |it| {
             let (refuses_acls, ignores_acls) = (it.bool()?, it.bool()?);

@@ -8,6 +8,8 @@ use crate::{Mode, Retention};
 pub struct Settings {
     /// Whether old versions are kept.
     pub versioning: Versioning,
+    /// Whether a client has set S3's `MfaDelete` to `Disabled`. It is only reported back.
+    pub names_mfa_delete: bool,
     /// `None` once it was deleted, which blocks nothing.
     pub block: Option<PublicAccessBlock>,
     /// Whether the bucket has the ACL `public-read`, which lets everybody list it.
@@ -32,6 +34,7 @@ impl Default for Settings {
     fn default() -> Self {
         Self {
             versioning: Versioning::Never,
+            names_mfa_delete: false,
             block: Some(PublicAccessBlock::ALL),
             has_public_acl: false,
             has_policy: false,

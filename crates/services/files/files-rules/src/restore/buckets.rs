@@ -65,6 +65,7 @@ impl State {
             default_retention,
             encrypts,
             has_bucket_key: _,
+            names_mfa_delete: _,
             quota_bytes,
         } = saved.settings;
         let compared = [
@@ -98,6 +99,7 @@ fn completed(own: Settings, saved: Settings) -> Settings {
         has_public_acl: own.has_public_acl || saved.has_public_acl,
         has_policy: with_policy.has_policy,
         has_public_policy: with_policy.has_public_policy,
+        names_mfa_delete: own.names_mfa_delete || saved.names_mfa_delete,
         has_lock,
         default_retention: own.default_retention.or(saved.default_retention),
         encrypts: own.encrypts || saved.encrypts,

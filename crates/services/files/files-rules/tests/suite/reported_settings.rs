@@ -17,6 +17,7 @@ fn configured(location: Option<Bytes>, adapt: fn(BucketChange) -> BucketChange) 
     let rule = Rule { has_needless_and: true, days: Some(3), ..Rule::default() };
     group.change(&adapt(BucketChange::Lifecycle(Some(Lifecycle(vec![rule])))));
     group.change(&adapt(BucketChange::EncryptionWithBucketKey));
+    group.change(&adapt(BucketChange::VersioningWithMfaDelete(true)));
     let saved = group.state().saved_after(&[]).unwrap().remove(0);
     (group, saved)
 }

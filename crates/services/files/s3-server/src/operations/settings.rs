@@ -20,25 +20,27 @@ pub(super) async fn location(call: &Call) -> Result<Response> {
 }
 
 pub(super) async fn versioning(call: &Call) -> Result<Response> {
-    let status = match call.settings(Action::GET_VERSIONING).await?.versioning {
+    let settings = call.settings(Action::GET_VERSIONING).await?;
+    let status = match settings.versioning {
         Versioning::Never => None,
         Versioning::Enabled => Some("Enabled"),
         Versioning::Suspended => Some("Suspended"),
     };
     let document = Document::new(VERSIONING, |xml| {
-        xml.optional("Status", status).optional("MfaDelete", status.and(Some("Disabled")));
+        xml.optional("Status", status)
+            .optional("MfaDelete", settings.names_mfa_delete.then_some("Disabled"));
     });
     Ok(document.into())
 }
 
 pub(crate) fn parse_versioning(bytes: &[u8]) -> Result<BucketChange> {
     let root = Element::parse_with(bytes, VERSIONING, &["Status", "MfaDelete"])?;
-    if root.choice("MfaDelete", ["Enabled", "Disabled"])? == Some(true) {
-        return Err(Error::unsupported("MfaDelete"));
-    }
-    root.choice("Status", ["Enabled", "Suspended"])?
-        .map(BucketChange::Versioning)
-        .ok_or_else(|| root.lacks("Status"))
+    let change = match root.choice("MfaDelete", ["Enabled", "Disabled"])? {
+        Some(true) => return Err(Error::unsupported("MfaDelete")),
+        Some(false) => BucketChange::VersioningWithMfaDelete,
+        None => BucketChange::Versioning,
+    };
+    root.choice("Status", ["Enabled", "Suspended"])?.map(change).ok_or_else(|| root.lacks("Status"))
 }
 
 pub(super) async fn encryption(call: &Call) -> Result<Response> {
