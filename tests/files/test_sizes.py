@@ -49,3 +49,14 @@ def test_replacement_fits_quota(run: Run) -> None:
             upload = gateway.create_upload(f"{BUCKET}/{key}").texts("UploadId")[0]
             head = gateway.begin("PUT", f"{BUCKET}/{key}", size, {"uploadId": upload, "partNumber": "1"})
             head.response().expect(403, f"a part of {key}", "QuotaExceeded")
+
+        name, content = f"{BUCKET}/file", Content("third", 10 * MIB).whole()
+        upload = gateway.create_upload(name).texts("UploadId")[0]
+        part = gateway.request("PUT", name, content, query={"uploadId": upload, "partNumber": "1"})
+        part.expect(200, "a part in the room of the object")
+        cluster.run("files", "mv", name, f"{BUCKET}/renamed")
+        etags = [hashlib.md5(content).hexdigest()]
+        gateway.complete(name, upload, etags).expect(403, "a completion that frees nothing", "QuotaExceeded")
+        gateway.delete(f"{BUCKET}/renamed")
+        for what in ("a completion that fits", "its repetition"):
+            gateway.complete(name, upload, etags).expect(200, what)

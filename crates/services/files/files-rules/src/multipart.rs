@@ -102,7 +102,7 @@ impl State {
     /// # Errors
     /// As [`State::check_part`], and [`Refusal::WriterEnded`].
     pub fn put_part(&self, name: &Name, id: PieceId, piece: &Piece) -> Result<Decision<()>, Error> {
-        self.check_part(name, id)?;
+        let credit_bytes = self.credit_of_parts(name, &self.check_part(name, id)?)?;
         let upload = self.upload_key(name, id.blob)?;
         // Parts do not conflict with each other, but none may undo `encrypt_upload`.
         let has_same_value = Compare {
@@ -119,16 +119,24 @@ impl State {
                 name.bucket(),
                 piece.digests.size.saturating_sub(self.piece(id)?.map_or(0, |it| it.digests.size)),
             );
-        entry.credit_bytes = self.credit_of_parts(name)?;
+        entry.credit_bytes = credit_bytes;
         Ok(Decision::Propose(self.while_writing(entry, piece)?, ()))
     }
 
-    /// By how many bytes the parts for a name may exceed the quota of its bucket: what their completion frees. So an upload in parts
+    /// By how many bytes the parts of an upload may exceed the quota of its bucket: what their completion frees. So an upload in parts
     /// fits wherever a single put does.
     ///
     /// # Errors
     /// [`Refusal::NoSuchBucket`].
-    pub fn credit_of_parts(&self, name: &Name) -> Result<u64, Error> {
+    pub fn credit_of_parts(&self, name: &Name, upload: &Upload) -> Result<u64, Error> {
+        Ok(self.replaced_bytes(name)?.min(upload.credit_bytes))
+    }
+
+    /// How much of the quota of its bucket a write to a name frees; 0 without a quota.
+    ///
+    /// # Errors
+    /// [`Refusal::NoSuchBucket`].
+    pub fn replaced_bytes(&self, name: &Name) -> Result<u64, Error> {
         if self.bucket(name.bucket())?.settings.quota_bytes.is_none() {
             return Ok(0);
         }
@@ -159,6 +167,7 @@ impl State {
         let upload = self.upload(name, blob)?;
         let parts = self.listed_parts(blob, completion)?;
         completion.check_part_checksums(&upload)?;
+        let credit_bytes = upload.credit_bytes;
         let object = assemble(blob, upload, &parts, now)?;
         check_declared(&object, &parts, completion)?;
         let key = keys::upload(name, blob);
@@ -168,8 +177,18 @@ impl State {
         if has_plain_part && object.properties.envelope.is_some() {
             return Err(Refusal::EncryptionBegan.into());
         }
-        let (entry, object) =
+        let (mut entry, object) =
             history.replacing(self, object, Size::Counted, &completion.conditions, now)?;
+        let freed_bytes = history.freed_bytes()?;
+        if freed_bytes < credit_bytes {
+            // The parts may have used room that is not freed after all. So the object must fit in their place.
+            entry = entry.growing(name.bucket(), object.size);
+            entry.credit_bytes = freed_bytes;
+            for part in self.parts(blob, 1) {
+                let (_, piece) = part?;
+                entry.credit_bytes += piece.digests.size;
+            }
+        }
         Ok(Decision::Propose(entry.if_unchanged(key.clone()).delete(key), object))
     }
 

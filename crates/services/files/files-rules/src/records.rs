@@ -153,6 +153,9 @@ pub struct Upload {
     pub headers: Headers,
     /// The object's properties.
     pub properties: Properties,
+    /// The most by which its parts may exceed the quota: [`State::replaced_bytes`](crate::State::replaced_bytes) at its start.
+    /// 0 before cluster version 6.
+    pub credit_bytes: u64,
 }
 
 /// The chunks of a put or of a part.

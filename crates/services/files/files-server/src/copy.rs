@@ -69,12 +69,13 @@ impl Files {
         request.write(|state, _| state.encrypt_upload(name, blob, envelope)).await
     }
 
-    /// Replaces each plain part of an encrypted upload. The parts keep their ETags and checksums.
+    /// Replaces the plain ones among the `listed` parts of an encrypted upload, which ascend. They keep their ETags and checksums.
     pub(crate) async fn encrypt_parts(
         &self,
         access: &Access,
         name: &Name,
         blob: Blob,
+        listed: &[CompletedPart],
     ) -> Result<(), Error> {
         let state = self.shared.cluster.state()?;
         let envelope = state.upload(name, blob)?.properties.envelope;
@@ -84,7 +85,8 @@ impl Files {
         // An old state keeps the engine from freeing space.
         drop(state);
         for (part, piece) in parts {
-            if piece.digests.sealed_crc64.is_none() {
+            let is_listed = listed.binary_search_by_key(&part, |listed| listed.number).is_ok();
+            if is_listed && piece.digests.sealed_crc64.is_none() {
                 self.encrypt_part(access, (name, PieceId { blob, part }), piece, cipher.clone())
                     .await?;
             }

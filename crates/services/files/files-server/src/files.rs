@@ -4,7 +4,7 @@ use crate::Error;
 use crate::commit::Request;
 use crate::shared::{Shared, blocking};
 use std::sync::Arc;
-use synod_access::{Access, Failure, Refused};
+use synod_access::{Access, Failure, Feature, Refused};
 use synod_files_rules::limits::PAGE_RESULTS_MAX;
 use synod_files_rules::{
     Action, Algorithm, Blob, ChecksumType, Completion, Conditions, ListRequest, Name, Object,
@@ -152,12 +152,17 @@ impl Files {
         let (cluster, rights) =
             (&self.shared.cluster, self.rights_to_put(name, &options.properties)?);
         let (request, blob) = (self.request(access, &rights)?, cluster.new_blob()?);
-        let settings = request.confirmed_state().await?.bucket(name.bucket())?.settings;
+        let state = request.confirmed_state().await?;
+        let settings = state.bucket(name.bucket())?.settings;
+        let credit_bytes =
+            if cluster.supports(Feature::SharedBytes) { state.replaced_bytes(name)? } else { 0 };
+        drop(state);
         let envelope =
             self.new_envelope(&options.encryption, settings).await?.map(|(envelope, _)| envelope);
         let (headers, properties) =
             (options.headers, Properties { envelope, ..options.properties });
-        let upload = Upload { created_ms: cluster.clock().now_ms(), checksum, headers, properties };
+        let created_ms = cluster.clock().now_ms();
+        let upload = Upload { created_ms, checksum, headers, properties, credit_bytes };
         request.write(|state, _| state.create_upload(name, blob, &upload)).await?;
         Ok((blob, upload))
     }
@@ -170,19 +175,27 @@ impl Files {
         upload: Blob,
         completion: &Completion,
     ) -> Result<Object, Error> {
-        let complete = || async {
-            let _turn = self.shared.key_locks.take_turn(name).await;
-            self.request(access, &[Action::PUT_OBJECT.on(name).deferring_tags()])?
-                .write(|state, now| state.complete_upload(name, upload, completion, now))
-                .await
-        };
-        match complete().await {
+        match self.complete_upload_at_once(access, name, upload, completion).await {
             Err(Error::Refused(Refusal::EncryptionBegan)) => {
-                Box::pin(self.encrypt_parts(access, name, upload)).await?;
-                complete().await
+                Box::pin(self.encrypt_parts(access, name, upload, &completion.parts)).await?;
+                self.complete_upload_at_once(access, name, upload, completion).await
             }
             completed => completed,
         }
+    }
+
+    /// Like [`Files::complete_upload`], but fails with [`Refusal::EncryptionBegan`] where that takes long to encrypt parts.
+    pub async fn complete_upload_at_once(
+        &self,
+        access: &Access,
+        name: &Name,
+        upload: Blob,
+        completion: &Completion,
+    ) -> Result<Object, Error> {
+        let _turn = self.shared.key_locks.take_turn(name).await;
+        self.request(access, &[Action::PUT_OBJECT.on(name).deferring_tags()])?
+            .write(|state, now| state.complete_upload(name, upload, completion, now))
+            .await
     }
 
     /// Gives up an upload and its parts.

@@ -165,7 +165,7 @@ impl Files {
         let rights = vec![Action::PUT_OBJECT.on(&name).setting_tags(&upload.properties.tags)];
         let growth = |state: &State| {
             let replaced_bytes = state.piece(id)?.map_or(0, |piece| piece.digests.size);
-            Ok((body.size.saturating_sub(replaced_bytes), state.credit_of_parts(&name)?))
+            Ok((body.size.saturating_sub(replaced_bytes), state.credit_of_parts(&name, &upload)?))
         };
         let (growth, credit_bytes) = self.request(access, &rights)?.check(growth).await?;
         usage::check_quota_with_credit(&self.shared, name.bucket(), growth, credit_bytes).await?;

@@ -143,3 +143,14 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn the_credit_of_an_upload_keeps_its_format() {
+    let mut group = Group::new();
+    let (blob, upload) = (group.blob(), Upload { credit_bytes: 90, ..Upload::default() });
+    let entry = group.entry(|state, _| state.create_upload(&name("open"), blob, &upload));
+    let [synod_mvcc::TxnOperation::Put(put)] = &entry.txn.success[..] else { panic!("one put") };
+    assert_eq!(put.value[..], [1, 0, 0, 0, 0, 0, 0, 0, 0, 90]);
+    assert!(group.commit(&entry));
+    assert_eq!(group.state().upload(&name("open"), blob), Ok(upload));
+}

@@ -253,3 +253,34 @@ fn idle_uploads_are_left_to_a_lifecycle_rule_that_covers_them() {
         assert_eq!(abortions(&group, group.now()).len(), expected, "{prefix}");
     }
 }
+
+#[test]
+fn a_completion_must_fit_the_quota_only_if_its_parts_may_have_used_room_that_stays_taken() {
+    let mut group = Group::new();
+    group.change(&BucketChange::Quota(Some(100)));
+    group.put("key", &synod_files_rules::Content::Piece(group.piece(90)));
+    let key = name("key");
+    let credit_bytes = group.state().replaced_bytes(&key).unwrap();
+    let (with_credit, upload) = (group.blob(), Upload { credit_bytes, ..Upload::default() });
+    group.run(|state, _| state.create_upload(&key, with_credit, &upload)).unwrap();
+    assert_eq!(group.state().upload(&key, with_credit), Ok(upload));
+    let without_credit = begin(&mut group);
+    let credits = [with_credit, without_credit].map(|blob| {
+        let id = PieceId { blob, part: 1 };
+        group.entry(|state, _| state.put_part(&key, id, &group.piece(80))).credit_bytes
+    });
+    assert_eq!(credits, [90, 0]);
+
+    let listed = add(&mut group, with_credit, 1, 80);
+    add(&mut group, with_credit, 2, 5);
+    let other = add(&mut group, without_credit, 1, 3);
+    let needs = |group: &Group, blob, part: &CompletedPart| {
+        let completion = Completion { parts: vec![part.clone()], ..Completion::default() };
+        let entry = group.entry(|state, now| state.complete_upload(&key, blob, &completion, now));
+        entry.growth.map(|(_, bytes)| (bytes, entry.credit_bytes))
+    };
+    assert_eq!(needs(&group, with_credit, &listed), None);
+    group.change(&BucketChange::Versioning(true));
+    assert_eq!(needs(&group, with_credit, &listed), Some((80, 85)));
+    assert_eq!(needs(&group, without_credit, &other), None);
+}

@@ -1,6 +1,7 @@
 //! Makes an object of the parts of an upload.
 
 use super::Call;
+use super::copy::respond;
 use super::uploads::{part_number, upload_id};
 use crate::checksum::{self, Shown};
 use crate::conditions::{self, unquoted};
@@ -8,7 +9,7 @@ use crate::error::{Code, Error, Result};
 use crate::payload::Payload;
 use crate::response::{Response, quoted_etag};
 use crate::xml::{Document, Element};
-use synod_files_server::{Blob, ChecksumType, CompletedPart, Completion, Name};
+use synod_files_server::{Blob, ChecksumType, CompletedPart, Completion, Name, Object, Refusal};
 
 pub(super) async fn upload(call: &Call, mut payload: Payload<'_>) -> Result<Response> {
     let (head, name, id) = (&call.head, call.name()?, upload_id(&call.head)?);
@@ -21,17 +22,41 @@ pub(super) async fn upload(call: &Call, mut payload: Payload<'_>) -> Result<Resp
         needs_part_checksums: true,
         parts: payload.document(parse_completion).await?,
     };
-    let object = call.files.complete_upload(&call.access, &name, id, &completion).await?;
-    let Shown { names, value, kind } = Shown::of(&object);
-    let document = Document::new("CompleteMultipartUploadResult", |xml| {
-        xml.text("Location", head.object_url())
-            .text("Bucket", name.bucket())
-            .requested_key(name.key());
-        xml.text("ETag", quoted_etag(object.etag))
-            .text(names.element, value)
-            .text("ChecksumType", kind);
-    });
-    Ok(call.about(document.into(), &object))
+    let url = head.object_url();
+    match call.files.complete_upload_at_once(&call.access, &name, id, &completion).await {
+        Err(synod_files_server::Error::Refused(Refusal::EncryptionBegan)) => {}
+        completed => {
+            let completed = Completed { url, name, object: completed? };
+            return Ok(call.about(completed.document().into(), &completed.object));
+        }
+    }
+    // Encrypting the parts takes as long as copying them.
+    let (files, access) = (call.files.clone(), call.access.clone());
+    let work = async move {
+        let object = files.complete_upload(&access, &name, id, &completion).await?;
+        Ok(Completed { url, name, object })
+    };
+    let with_headers = |response, completed: &Completed| call.about(response, &completed.object);
+    respond(Response::ok(), work, Completed::document, with_headers).await
+}
+
+struct Completed {
+    url: String,
+    name: Name,
+    object: Object,
+}
+
+impl Completed {
+    fn document(&self) -> Document {
+        let Self { url, name, object } = self;
+        let Shown { names, value, kind } = Shown::of(object);
+        Document::new("CompleteMultipartUploadResult", |xml| {
+            xml.text("Location", url).text("Bucket", name.bucket()).requested_key(name.key());
+            xml.text("ETag", quoted_etag(object.etag))
+                .text(names.element, value)
+                .text("ChecksumType", kind);
+        })
+    }
 }
 
 /// Refuses a type of checksum that is not the upload's.

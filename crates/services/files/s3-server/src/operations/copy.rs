@@ -150,7 +150,7 @@ async fn transfer<T>(mut download: Download, mut put: Put<T>) -> Result<Written<
 }
 
 /// Waits a while for the result, so that most copies have the status of their error, or the headers of their result.
-async fn respond<T: 'static>(
+pub(super) async fn respond<T: 'static>(
     response: Response,
     work: impl Future<Output = Result<T>> + Send + 'static,
     document: fn(&T) -> Document,
