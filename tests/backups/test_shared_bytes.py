@@ -70,7 +70,8 @@ def test_in_directory(run: Run) -> None:
                     bucket.request("DELETE", version.key, versionId=version.id).expect(204, "a deletion")
                 cluster.run("backup", "restore", "backups", "--files", f"--only={name}/logs/")
             expect(contents(cluster) == saved, "the versions differ")
-            expect_once(cluster)
+            # A restore does not rely on the bytes of a version that it finds.
+            expect_once(cluster, copies=1 + kept)
         for name in APPENDS:
             cluster.run("backup", "restore", "backups", "--files", f"--only={name}/logs/", f"--as={name}/copy/")
         expect(contents(cluster, "copy/") == saved, "the copies differ")

@@ -2,6 +2,7 @@
 //!
 //! # Invariants
 //! - No version is replaced.
+//! - A version shares only bytes that the same run has written. Those of a version that it has found may be lost.
 //! - The restore of a whole backup is pending before it writes anything.
 //! - The recorded position is behind a record only once that one and all before it were dealt with.
 
@@ -98,8 +99,22 @@ struct Outcome {
     saved_blob: Blob,
     /// Its size, unless it was skipped.
     created_bytes: Option<u64>,
-    /// The version that has its bytes in the cluster.
+    /// The version that was created.
     owner: Option<BlobOwner>,
+}
+
+impl Outcome {
+    fn of(saved: &SavedVersion, created: Result<Option<Object>, Error>) -> Result<Self, Error> {
+        let created = match created {
+            Err(Error::Refused(Refusal::NoSuchBucket)) => None,
+            created => created?,
+        };
+        Ok(Self {
+            saved_blob: saved.object.blob,
+            created_bytes: created.as_ref().map(|version| version.size),
+            owner: created.map(|version| BlobOwner::of(&saved.name, &version)),
+        })
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -269,6 +284,9 @@ impl Restore {
         offer: Option<oneshot::Sender<bool>>,
         items: &mut Receiver<RestoreItem>,
     ) -> Result<u64, Error> {
+        if saved.has_settings_of_version_6() {
+            self.target.files.require_policy_elements()?;
+        }
         let key = saved.key();
         let root = [Action::ROOT.anywhere()];
         let (name, object) = match saved {
@@ -448,7 +466,7 @@ impl Target {
         {
             return Ok(outcome);
         }
-        self.outcome(saved, self.write(saved, source).await)
+        Outcome::of(saved, self.write(saved, source).await)
     }
 
     /// Skips a version, or has it share the bytes of `owner`; `None` if it needs its own.
@@ -466,34 +484,8 @@ impl Target {
         };
         match self.files.request(&self.access, &[Action::ROOT.anywhere()])?.write(decide).await {
             Err(Error::Refused(Refusal::NoSuchVersion)) => Ok(None),
-            created => self.outcome(saved, created).map(Some),
+            created => Outcome::of(saved, created).map(Some),
         }
-    }
-
-    fn outcome(
-        &self,
-        saved: &SavedVersion,
-        created: Result<Option<Object>, Error>,
-    ) -> Result<Outcome, Error> {
-        let SavedVersion { name, object, .. } = saved;
-        let mut outcome = Outcome { saved_blob: object.blob, created_bytes: None, owner: None };
-        let has_bytes = match created {
-            Ok(Some(created)) => {
-                outcome.created_bytes = Some(created.size);
-                Some(created)
-            }
-            // The cluster that the backup is of may still have the version.
-            Ok(None) => {
-                let state = self.files.shared.cluster.state()?;
-                let existing =
-                    state.history(name).and_then(|history| history.find(Some(object.version.id())));
-                existing.ok().flatten().filter(|existing| existing.blob == object.blob)
-            }
-            Err(Error::Refused(Refusal::NoSuchBucket)) => None,
-            Err(error) => return Err(error),
-        };
-        outcome.owner = has_bytes.map(|version| BlobOwner::of(name, &version));
-        Ok(outcome)
     }
 
     async fn write(

@@ -46,7 +46,7 @@ impl State {
         Ok(survey)
     }
 
-    /// `longest` has the most bytes that the bucket has of each saved blob, after the records before this one.
+    /// `longest` has the most bytes that the restore writes of each saved blob, for the records before this one.
     fn survey_version(
         &self,
         (survey, longest): (&mut Survey, &mut BTreeMap<Blob, u64>),
@@ -59,8 +59,7 @@ impl State {
         }
         let has_place = self.place_of(name, saved.version, scope, now)?.is_some();
         if has_place {
-            let head = self.object(name)?.filter(|head| head.blob == saved.blob);
-            let known_bytes = longest.entry(saved.blob).or_insert(head.map_or(0, |head| head.size));
+            let known_bytes = longest.entry(saved.blob).or_default();
             if !now.indexes_sharing || saved.size > *known_bytes {
                 survey.added_bytes = survey.added_bytes.saturating_add(saved.size);
                 *known_bytes = saved.size;

@@ -12,7 +12,7 @@ use synod_consensus::GroupId;
 use synod_files_server::{
     Body, Error, Files, FilesOptions, FilesService, Name, Object, PutOptions, StoreStatus,
 };
-use synod_node::{Node, NodeConfig};
+use synod_node::{ClusterVersion, Node, NodeConfig};
 use synod_random::SplitMix64;
 
 pub(crate) const BUCKET: &str = "bucket";
@@ -32,7 +32,11 @@ pub(crate) struct Gateway {
 impl Cluster {
     /// Starts the nodes, and creates a bucket.
     pub(crate) async fn start(names: &[&str]) -> Self {
-        let cluster = Self::start_nodes(names).await;
+        Self::start_with_version(names, ClusterVersion::NEWEST).await
+    }
+
+    pub(crate) async fn start_with_version(names: &[&str], version: ClusterVersion) -> Self {
+        let cluster = Self::start_nodes(names, version).await;
         for name in names {
             cluster.until_ready(name).await;
         }
@@ -41,7 +45,7 @@ impl Cluster {
         cluster
     }
 
-    async fn start_nodes(names: &[&str]) -> Self {
+    async fn start_nodes(names: &[&str], founding_version: ClusterVersion) -> Self {
         let mut cluster =
             Self { directory: tempfile::tempdir().unwrap(), running: BTreeMap::new() };
         let bind = |name: &&str| ((*name).to_owned(), TcpListener::bind("127.0.0.1:0").unwrap());
@@ -55,6 +59,7 @@ impl Cluster {
             let config = NodeConfig {
                 initial_cluster,
                 peer_urls,
+                founding_version,
                 ..NodeConfig::new(&name, cluster.data(&name), &[&synod_files_server::FILES])
             };
             async move { (name, Node::start(config, vec![listener]).await.unwrap()) }

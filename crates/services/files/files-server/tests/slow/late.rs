@@ -5,9 +5,10 @@ use bytes::Bytes;
 use futures::{StreamExt, poll, stream};
 use std::pin::pin;
 use std::time::Duration;
-use synod_files_rules::Saved;
+use synod_files_rules::{Bucket, BucketChange, Documents, Saved, Settings};
 use synod_files_server::limits::REMOVAL_GAP_MAX;
 use synod_files_server::{Error, Path, Refusal, RestoreItem, RestoreKind};
+use synod_node::ClusterVersion;
 use tokio::sync::mpsc;
 
 /// Enough for several steps of a deletion.
@@ -70,5 +71,43 @@ async fn a_restore_does_not_bring_back_what_a_client_deletes_while_its_bytes_arr
 
     assert_eq!(restored.unwrap().skipped, 1);
     assert!(matches!(gateway.get("report").await, Err(Error::Refused(Refusal::NoSuchKey))));
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_writes_the_saved_bytes_although_a_version_with_them_exists() {
+    let cluster = Cluster::start(&["a"]).await;
+    let gateway = cluster.at("a");
+    let (files, access) = (&gateway.files, &gateway.access);
+    files.change_bucket(access, BUCKET, &BucketChange::Versioning(true)).await.unwrap();
+    let bytes = Bytes::from(content(100_000));
+    let existing = gateway.put("existing", &bytes).await.unwrap();
+
+    let (items, received) = mpsc::channel(4);
+    for key in ["existing", "missing"] {
+        let saved = Saved::Object(name(key), existing.clone());
+        items.send(RestoreItem::Record(saved.key(), saved.value())).await.unwrap();
+        items.send(RestoreItem::Data(bytes.clone())).await.unwrap();
+    }
+    drop(items);
+    let restore = files.begin_restore(access, RestoreKind::Part, &[]).await.unwrap();
+    assert_eq!(restore.run(received).await.unwrap().objects, 1);
+    assert_ne!(files.open(access, name("missing")).await.unwrap().object().blob, existing.blob);
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_whole_restore_writes_no_setting_that_the_previous_release_cannot_read() {
+    let cluster = Cluster::start_with_version(&["a"], ClusterVersion::MIN).await;
+    let gateway = cluster.at("a");
+    let settings = Settings { encrypts: true, has_bucket_key: true, ..Settings::default() };
+    let bucket = Bucket { name: "newer".into(), created_ms: 1, settings };
+    let saved = Saved::Bucket(bucket, Documents::default());
+    let (items, received) = mpsc::channel(1);
+    items.send(RestoreItem::Record(saved.key(), saved.value())).await.unwrap();
+    drop(items);
+    let restore =
+        gateway.files.begin_restore(&gateway.access, RestoreKind::Whole(7), &[]).await.unwrap();
+    assert!(matches!(restore.run(received).await, Err(Error::Unavailable(_))));
     cluster.stop().await;
 }
