@@ -209,15 +209,14 @@ impl OpenPoint {
     /// The reader of the wanted objects, which must be read in the order of their records.
     pub(crate) fn plan_files(&self, is_wanted: &dyn Fn(&FileRecord) -> bool) -> Prefetcher {
         let mut objects = Prefetcher::new(&self.folder, Repeats::Nothing);
-        let mut blobs = RepeatedBlobs::default();
+        let mut wanted_blobs = RepeatedBlobs::default();
+        let mut all_blobs = RepeatedBlobs::default();
         // Their reader meets the same errors.
         for record in self.file_records().flatten() {
-            if blobs.is_repeated(&record) {
-                continue;
-            }
-            if is_wanted(&record) {
+            let is_in_size = !all_blobs.is_repeated(&record);
+            if is_wanted(&record) && !wanted_blobs.is_repeated(&record) {
                 objects.plan(record.extents());
-            } else {
+            } else if is_in_size {
                 self.folder.progress.add_skipped(record.stored_bytes());
             }
         }
