@@ -3,14 +3,15 @@
 //! The job's leader asks for a [`ReadGrant`] for each input, which takes the same decision as a download. Tasks have no user, and open
 //! only grants. The job ends once a role or a policy no longer allows what it was granted.
 
-use crate::limits::TICK;
-use crate::shared::lock;
+use crate::limits::{GRANTED_TAGS_INTERVAL, TICK};
+use crate::shared::{blocking, lock};
 use crate::{Error, Files, OpenObject};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use synod_access::Access;
 use synod_files_rules::{Action, Blob, Name, Object, Refusal, Right, State};
-use tokio::time::sleep;
+use synod_mvcc::Revision;
+use tokio::time::{Instant, sleep};
 
 /// The permission to read the bytes that an object has now.
 #[derive(Clone, Debug)]
@@ -71,7 +72,8 @@ impl Grants {
 
     /// Grants to read objects, unless the caller may not download one of them.
     pub async fn to_read(&self, objects: &[(Name, Object)]) -> Result<Vec<ReadGrant>, Error> {
-        let rights: Vec<_> = objects.iter().map(|(name, _)| Action::GET_OBJECT.on(name)).collect();
+        let right = |(name, object): &(Name, Object)| Action::GET_OBJECT.on(name).of_opened(object);
+        let rights: Vec<_> = objects.iter().map(right).collect();
         self.files.require(&self.access, &rights).await?;
         self.remember(rights);
         let grant = |(name, object): &(Name, Object)| ReadGrant {
@@ -91,25 +93,61 @@ impl Grants {
 
     /// Completes once the caller has lost one of the rights.
     pub async fn withdrawn(&self) -> Error {
-        let mut checked = BTreeMap::new();
+        let mut checked = BTreeMap::<String, Check>::new();
         loop {
             sleep(TICK).await;
             let buckets: Vec<String> = lock(&self.rights).keys().cloned().collect();
             for bucket in buckets {
-                let Ok(state) = self.files.shared.cluster.state() else { continue };
-                let Ok(settings) = state.policy_revision(&bucket) else { continue };
-                let versions = (settings, self.access.accounts_version());
-                if checked.get(&bucket) == Some(&versions) {
+                let Ok(check) = self.begin_check(&bucket) else { continue };
+                if checked.get(&bucket).is_some_and(|last| !check.is_due_after(last)) {
                     continue;
                 }
-                let rights = lock(&self.rights)[&bucket].clone();
-                match self.files.require(&self.access, &rights).await {
-                    Ok(()) => drop(checked.insert(bucket, versions)),
-                    Err(denial @ (Error::Denied(_) | Error::Refused(_))) => return denial,
-                    Err(_) => {}
+                let Ok(found) = self.first_lacking(bucket.clone()).await else { continue };
+                let Some(right) = found else {
+                    checked.insert(bucket, check);
+                    continue;
+                };
+                let confirmed = self.files.require(&self.access, &[right]).await;
+                if let Err(denial @ (Error::Denied(_) | Error::Refused(_))) = confirmed {
+                    return denial;
                 }
             }
         }
+    }
+
+    fn begin_check(&self, bucket: &str) -> Result<Check, Error> {
+        let state = self.files.shared.cluster.state()?;
+        Ok(Check {
+            time: Instant::now(),
+            rules: (state.settings_revision(bucket)?, self.access.accounts_version()),
+            tags: state.policy_revision(bucket)?,
+        })
+    }
+
+    /// A right in a bucket that the caller has lost, as far as this node knows.
+    async fn first_lacking(&self, bucket: String) -> Result<Option<Right>, Error> {
+        let Self { files, access, rights } = self.clone();
+        blocking(move || {
+            let rights = lock(&rights)[&bucket].clone();
+            Ok::<_, Error>(rights.into_iter().find(|right| !files.allows(&access, right)))
+        })
+        .await
+    }
+}
+
+/// What a check of the rights in one bucket rests on.
+struct Check {
+    time: Instant,
+    /// The revision of the bucket's settings, and the version of the accounts.
+    rules: (Option<Revision>, u64),
+    /// It changes with every write if the policy reads the tags of objects.
+    tags: Option<Revision>,
+}
+
+impl Check {
+    fn is_due_after(&self, last: &Self) -> bool {
+        self.rules != last.rules
+            || (self.tags != last.tags && self.time >= last.time + GRANTED_TAGS_INTERVAL)
     }
 }
 

@@ -124,6 +124,9 @@ pub(crate) const WRITER_IDLE_MAX: Duration = Duration::from_secs(5);
 /// How often a lease is renewed: several times within its time to live.
 pub(crate) const RENEW_INTERVAL: Duration = Duration::from_secs(10);
 
+/// How often a job looks at the tags of its inputs, if a policy depends on them. Each time, it reads the record of every input.
+pub(crate) const GRANTED_TAGS_INTERVAL: Duration = Duration::from_secs(10);
+
 /// How often background work looks for something to do.
 pub(crate) const TICK: Duration = Duration::from_millis(500);
 
