@@ -35,7 +35,7 @@ pub struct Entry {
     pub rights: Vec<Right>,
     /// A bucket that grows, and by how many bytes. The proposer checks its quota.
     pub growth: Option<(String, u64)>,
-    /// By how many bytes that bucket may exceed its quota, because the caller is about to replace an object of this size.
+    /// By how many bytes that bucket may exceed its quota, because the caller is about to free them.
     pub credit_bytes: u64,
     seen: Revision,
     witness: Option<(Bytes, Witness)>,
@@ -121,6 +121,17 @@ impl Entry {
             _ => 0,
         });
         compares.chain(writes).map(|bytes| bytes + OPERATION_BYTES).sum()
+    }
+
+    /// What the keys of [sharers](crate::sharers) add to [`Entry::bytes`].
+    pub(crate) fn sharers_bytes(&self) -> usize {
+        let written = self.txn.success.iter().filter_map(|operation| match operation {
+            TxnOperation::Put(put) => Some(&put.key),
+            TxnOperation::Delete(delete) => Some(&delete.range.start),
+            _ => None,
+        });
+        let sharers = written.filter(|key| key.starts_with(keys::SHARERS));
+        sharers.map(|key| key.len() + OPERATION_BYTES).sum()
     }
 
     /// An entry that puts a value, unless the key has changed since the state.

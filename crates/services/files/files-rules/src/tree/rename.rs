@@ -210,7 +210,8 @@ impl State {
             let new_name = Name::new(to.bucket(), to.prefix() + &name.key()[prefix.len()..])?;
             entry = self.moving_one(entry, &name, &new_name, now)?;
         }
-        if entry.bytes() > ENTRY_BYTES_MAX {
+        // Each object changes at most three keys of sharers. Those take less than 350 kB together, for which the log has room.
+        if entry.bytes() - entry.sharers_bytes() > ENTRY_BYTES_MAX {
             return Err(Refusal::TooManyVersions.into());
         }
         let target = CompareTarget::Count(moved.files);

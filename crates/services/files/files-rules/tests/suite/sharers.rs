@@ -1,8 +1,10 @@
 //! Bytes that versions share count once: in what requests add, after an upgrade, and after a restore. `owners.rs` checks the sums.
 
 use crate::common::{BUCKET, Group, digests, inline, name};
+use synod_files_rules::limits::{ENTRY_BYTES_MAX, RENAMED_VERSIONS_MAX};
 use synod_files_rules::{
-    BlobOwner, BucketChange, Conditions, Content, Entry, Name, Object, Piece, Refusal, RestoreScope,
+    BlobOwner, BucketChange, Conditions, Content, Entry, Name, Object, Path, Piece, Refusal,
+    RestoreScope,
 };
 
 fn versioned() -> Group {
@@ -113,4 +115,24 @@ fn a_restored_version_shares_only_the_bytes_that_were_saved() {
     group.erase("log", owner.id);
     group.collect();
     assert_eq!(group.total_bytes(), old.size + other.size);
+}
+
+#[test]
+fn the_index_does_not_lower_the_size_of_a_directory_that_can_be_renamed() {
+    let mut group = versioned();
+    for number in 0..RENAMED_VERSIONS_MAX {
+        group.put(&format!("a/{number:03}"), &inline("x"));
+    }
+    let from = Path::new(BUCKET, "a").unwrap();
+    let rename = |group: &Group, length: usize| {
+        let to = Path::new(BUCKET, &"b".repeat(length)).unwrap();
+        group.entry(|state, now| state.rename_prefix(&from, &to, now))
+    };
+    group.indexes_sharing = false;
+    let [short, longer] = [1, 2].map(|length| rename(&group, length).bytes());
+    let longest = (ENTRY_BYTES_MAX - short) / (longer - short) - 1;
+    group.indexes_sharing = true;
+    let entry = rename(&group, longest);
+    assert!(entry.bytes() > ENTRY_BYTES_MAX);
+    assert!(Entry::command(&[entry]).encode().len() < 2 << 20);
 }
