@@ -5,6 +5,7 @@
 //! name a position, handles events in parallel, and can hang if a copy fails while events arrive. Five rules keep its target equal:
 //!
 //! 1. Its events begin [`REPLAYED`] in the past, because its listing or its last connection may be older than this connection.
+//!    Of the time before it may have got its rights, it learns only what a listing shows now.
 //! 2. It gets an event after [`SETTLED`], and only if that is still true. It would otherwise copy the new bytes with the old size, or
 //!    delete the new object.
 //! 3. A name that never settles is reported as it is, once in [`ECHO`].
@@ -100,6 +101,8 @@ pub struct Follower {
 struct Mirror {
     /// The revision at which it began to listen.
     start: Revision,
+    /// Its roles have not changed between this revision and the start.
+    roles_since: Revision,
     /// Up to this revision, it may still be copying what it has listed.
     listed_through: Revision,
     /// The last change that has begun a pause.
@@ -114,9 +117,11 @@ struct Mirror {
 
 impl Follower {
     /// Begins behind a state. `revision_ago` returns the newest revision that is at least so old, or else the oldest that it knows.
+    /// The roles of the client have not changed since the revision `roles_since`.
     pub fn new(
         subscription: Subscription,
         state: &State,
+        roles_since: Revision,
         revision_ago: impl Fn(Duration) -> Revision,
     ) -> Self {
         let start = state.revision();
@@ -127,6 +132,7 @@ impl Follower {
         let replayed = revision_ago(REPLAYED).max(state.0.compact_revision()).min(start);
         let mirror = Mirror {
             start,
+            roles_since,
             listed_through: start,
             paused_by: None,
             unsettled: BTreeMap::new(),
@@ -164,7 +170,10 @@ impl Follower {
                 && let Some(read) = notice.take()
             {
                 mirror.pause_if_shrunk(&change)?;
-                notice = mirror.settled(state, revision, read, revision_ago(ECHO))?;
+                notice = match mirror.settled(state, revision, read, revision_ago(ECHO))? {
+                    Some(Notice::Object(event)) => mirror.visible(state, revision, event)?,
+                    other => other,
+                };
             }
             notices.extend(notice.map(|notice| (revision, notice)));
         }
@@ -219,6 +228,21 @@ impl Mirror {
         let restated =
             ObjectEvent { kind: "ObjectCreated:Put", name, object: Some(object), version };
         Ok(Some(Notice::Object(Box::new(restated))))
+    }
+
+    /// Reduces an event to the current object if the mirror's rights may be newer. The bucket's settings include its policy.
+    fn visible(
+        &self,
+        state: &State,
+        revision: Revision,
+        mut event: Box<ObjectEvent>,
+    ) -> Result<Option<Notice>, Error> {
+        let settings_since = || state.settings_revision(event.name.bucket());
+        if revision > self.start || Some(revision) > settings_since()?.max(Some(self.roles_since)) {
+            return Ok(Some(Notice::Object(event)));
+        }
+        event.object = state.object_at(keys::object(&event.name))?;
+        Ok(event.object.is_some().then_some(Notice::Object(event)))
     }
 
     /// The next events that it gets again.

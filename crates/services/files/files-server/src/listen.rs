@@ -29,12 +29,29 @@ pub(crate) struct Listeners {
     turns: Arc<Semaphore>,
     /// When this node had which revision, the oldest first.
     revisions: Mutex<VecDeque<(Instant, Revision)>>,
+    /// The last version of the accounts, and the revision at which this node noticed it. Single users have no versions.
+    accounts: Mutex<(u64, Revision)>,
 }
 
 impl Listeners {
     pub(crate) fn new(memory: &synod_memory::Memory) -> Self {
         let count_max = memory.limit_for_clients(LISTENERS_MAX);
-        Self { count_max, turns: Arc::new(Semaphore::new(count_max)), revisions: Mutex::default() }
+        Self {
+            count_max,
+            turns: Arc::new(Semaphore::new(count_max)),
+            revisions: Mutex::default(),
+            accounts: Mutex::new((0, Revision::FIRST)),
+        }
+    }
+
+    /// Notes the version of the accounts, and returns the revision since which no user or role has changed.
+    fn note_accounts(&self, version: u64, revision: Revision) -> Revision {
+        let mut accounts = lock(&self.accounts);
+        let (known_version, since) = &mut *accounts;
+        if version > *known_version {
+            (*known_version, *since) = (version, revision.max(*since));
+        }
+        *since
     }
 
     fn note(&self, revision: Revision) {
@@ -60,6 +77,7 @@ pub(crate) async fn note_revisions(shared: Arc<Shared>) {
     loop {
         if let Ok(revision) = node.revision() {
             shared.listeners.note(revision);
+            shared.listeners.note_accounts(node.accounts_version(), revision);
         }
         sleep(TICK).await;
     }
@@ -103,7 +121,9 @@ impl Files {
         if lock(&listeners.revisions).is_empty() {
             listeners.note(state.revision());
         }
-        let follower = Follower::new(subscription, &state, |age| listeners.revision_ago(age));
+        let roles_since = listeners.note_accounts(access.accounts_version(), state.revision());
+        let follower =
+            Follower::new(subscription, &state, roles_since, |age| listeners.revision_ago(age));
         if access.user().is_some() {
             access.log_change(AuditResult::Done).await;
         }

@@ -2,7 +2,7 @@
 
 use crate::common::{BUCKET, Group, inline};
 use std::time::Duration;
-use synod_files_rules::{Follower, Notice, Subscription};
+use synod_files_rules::{BucketChange, Follower, Notice, Subscription};
 use synod_mvcc::Revision;
 
 /// A listener, with a clock that counts seconds.
@@ -19,8 +19,18 @@ fn ago(revisions: &[Revision], age: Duration) -> Revision {
 impl Client {
     /// `past` was the revision a second ago.
     fn new(group: &Group, subscription: Subscription, past: Revision) -> Self {
+        Self::with_roles_since(group, subscription, past, Revision::FIRST)
+    }
+
+    fn with_roles_since(
+        group: &Group,
+        subscription: Subscription,
+        past: Revision,
+        roles_since: Revision,
+    ) -> Self {
         let revisions = vec![past, group.state().revision()];
-        let follower = Follower::new(subscription, &group.state(), |age| ago(&revisions, age));
+        let follower =
+            Follower::new(subscription, &group.state(), roles_since, |age| ago(&revisions, age));
         Self { follower, revisions }
     }
 
@@ -133,4 +143,21 @@ fn a_mirror_hears_now_and_then_of_a_name_that_never_settles() {
         heard += &client.hear(&group, 1);
     }
     assert_eq!(heard, "+status+status");
+}
+
+#[test]
+fn a_mirror_learns_no_name_that_was_deleted_before_it_may_have_got_its_rights() {
+    let mut group = Group::new();
+    let past = group.state().revision();
+    for key in ["kept", "first", "second", "third"] {
+        group.put(key, &inline("text"));
+    }
+    group.delete("first");
+    group.change(&BucketChange::Block(Some(Default::default())));
+    group.delete("second");
+    let granted = group.state().revision();
+    group.delete("third");
+    assert_eq!(Client::new(&group, mirror(), past).hear(&group, 100), "+kept -second -third");
+    let mut client = Client::with_roles_since(&group, mirror(), past, granted);
+    assert_eq!(client.hear(&group, 100), "+kept -third");
 }
