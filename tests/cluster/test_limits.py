@@ -186,11 +186,12 @@ def test_a_small_request_is_not_refused_for_a_large_one(shop: App) -> None:
 
 
 def test_large_puts_do_not_stop_renewals(shop: App) -> None:
-    """Puts that wait for their turns leave room in their connection's window. One at a time, they are only slowed down."""
+    """Waiting puts leave room in their connection's window. One at a time, they are only slowed down."""
     lease = int(shop.etcd().call("lease/grant", TTL=8, ID=1)["ID"])
     options = {"metadata": [("token", shop.etcd().connection.headers["Authorization"])], "timeout": TIMEOUT_SECONDS}
     channel = shop.stack.enter_context(grpc().insecure_channel(f"{shop.cluster.host(NODE)}:{CLIENT_PORT}"))
-    put, renew = channel.unary_unary("/etcdserverpb.KV/Put"), channel.stream_stream("/etcdserverpb.Lease/LeaseKeepAlive")
+    put = channel.unary_unary("/etcdserverpb.KV/Put")
+    renew = channel.stream_stream("/etcdserverpb.Lease/LeaseKeepAlive")
     # The key `k`, and a value of 1 MiB.
     large = b"\x0a\x01k\x12\x80\x80\x40" + bytes(1024 * KIB)
     shop.limit("--bytes=100KiB")

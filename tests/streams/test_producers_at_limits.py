@@ -223,5 +223,6 @@ def test_a_retry_is_recognized_before_a_limit(run: Run) -> None:
             assert [produce(3), produce(2), produce(3)] == [(KAFKA_STORAGE_ERROR, -1), (0, 2), (0, 3)]
             api, client = library("confluent_kafka.admin"), admin(cluster.brokers())
             lower = api.ConfigEntry("max.message.bytes", "1000", incremental_operation=api.AlterConfigOpType.SET)
-            only_result(client.incremental_alter_configs([api.ConfigResource("topic", "t", incremental_configs=[lower])]))
+            resource = api.ConfigResource("topic", "t", incremental_configs=[lower])
+            only_result(client.incremental_alter_configs([resource]))
             assert [produce(3), produce(4)] == [(0, 3), (MESSAGE_TOO_LARGE, -1)]
