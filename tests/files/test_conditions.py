@@ -178,3 +178,27 @@ def test_home_directories(run: Run) -> None:
         cluster.run("txn", rename.format("ann"), user=("ann", ROOT_USER[1]))
         cluster.run("user", "key", "delete", ann.gateway.key.id)
         ann.request("GET", "home/ann/moved").expect(403, "a get with a deleted key")
+
+
+def test_directories_of_others(run: Run) -> None:
+    """WebHDFS shows the way to a user's directory, and nothing of the others, whatever the resource of a listing is."""
+    with node(run, has_tls=False) as cluster:
+        root = Bucket(cluster.gateway("n1"), BUCKET)
+        for key in ("home/ann/diary", "home/bob/project/plan"):
+            root.put(key, b"text")
+        web = webhdfs(cluster, "n1").with_key(add_user(cluster, "ann", "read", "--files=other").key)
+        own = ("home", "home/ann", "home/ann/absent", "home/ann/diary")
+        others = ("home/bob/project", "home/bob/absent", "home/bob/project/plan")
+        buckets = [statement("Allow", "ann", f"s3:{it}", "*") for it in ("GetBucketLocation", "ListAllMyBuckets")]
+        at_home = {"StringLike": {"s3:prefix": "home/ann/*"}}
+        lists = conditional(statement("Allow", "ann", "s3:ListBucket", "*"), at_home)
+        all_but_bob = [statement("Allow", "ann", "s3:*Object", "*"),
+                       statement("Deny", "ann", "s3:*", f"{BUCKET}/home/bob/*")]
+        for statements, expected in ((buckets, [403] * 4), ([lists], [200, 200, 404, 403]),
+                                     (all_but_bob, [200, 200, 404, 200])):
+            root.try_policy(*statements).expect(204, "a policy")
+            statuses = [web.request("GETFILESTATUS", f"/{BUCKET}/{path}").status for path in own]
+            expect(statuses == expected, f"{statements} gives {statuses}")
+            for op in ("GETFILESTATUS", "GETACLSTATUS", "LISTSTATUS", "MKDIRS"):
+                for path in others:
+                    web.request(op, f"/{BUCKET}/{path}").expect(403, f"{op} of {path} with {statements}")

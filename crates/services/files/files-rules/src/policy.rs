@@ -9,6 +9,7 @@ mod moved_tags;
 mod network;
 mod revocation;
 mod stored;
+mod visibility;
 
 pub(crate) use condition::{Facts, Requester};
 pub(crate) use moved_tags::MovedTags;
@@ -25,6 +26,9 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 const RESOURCE_START: &str = "arn:aws:s3:::";
+
+/// An action that no request needs. Its `Allow` shows the bucket, as every `Allow` does.
+const LIST_ALL_BUCKETS: &str = "listallmybuckets";
 
 /// Why a policy with a clear meaning is not accepted, for people.
 type Objections = Vec<String>;
@@ -141,7 +145,7 @@ impl Policy {
     /// Whether it has an element that members before cluster version 6 cannot read.
     #[must_use]
     pub fn needs_version_6(&self) -> bool {
-        self.statements.iter().any(|statement| statement.is_on_any_bucket)
+        self.statements.iter().any(|it| it.is_on_any_bucket || it.lists_all_buckets())
             || self.conditions().any(Condition::needs_version_6)
     }
 
@@ -212,7 +216,8 @@ impl Policy {
     ) -> bool {
         let mut statements = self.binding(requester).filter(|it| it.allows && it.names(principal));
         if right.action == Action::SEE {
-            return statements.any(|it| it.shows(requester, &right.key));
+            return statements.any(|it| it.shows(requester, &right.key))
+                || self.lets_list_within(principal, requester, right);
         }
         statements.any(|it| it.names_action(right) && it.applies_to(requester, right, facts))
     }
@@ -301,7 +306,12 @@ impl Statement {
         let is_named =
             |it: &&Action| self.has_action(it.name) || self.has_action(it.versioned_name);
         let actions: Vec<_> = Action::NAMED.iter().filter(is_named).filter(has_resource).collect();
-        if actions.is_empty() {
+        if self.lists_all_buckets() && !self.allows {
+            return Some(
+                "s3:ListAllMyBuckets cannot be denied: users see the buckets in which they have a right".into(),
+            );
+        }
+        if actions.is_empty() && !(self.lists_all_buckets() && self.is_on_bucket) {
             return Some(format!(
                 "no action of a statement applies to its resources. Actions on objects need {RESOURCE_START}{bucket}/PATTERN and \
                  no s3:prefix or s3:delimiter, the others {RESOURCE_START}{bucket}"
@@ -334,6 +344,10 @@ impl Statement {
         self.actions.iter().any(|pattern| matches(pattern, &name))
     }
 
+    fn lists_all_buckets(&self) -> bool {
+        self.actions.iter().any(|pattern| pattern == LIST_ALL_BUCKETS)
+    }
+
     fn names_action(&self, Right { action, version, .. }: &Right) -> bool {
         self.has_action(if version.is_some() { action.versioned_name } else { action.name })
     }
@@ -341,22 +355,6 @@ impl Statement {
     fn depends_on_request(&self) -> bool {
         self.keys.iter().any(|key| key.contains(USER_VARIABLE))
             || !self.conditions.iter().all(Condition::is_plain_prefix)
-    }
-
-    /// Whether this `Allow` lets the requester learn that a directory exists, or with an empty prefix the bucket.
-    fn shows(&self, requester: Requester<'_>, prefix: &str) -> bool {
-        let holds = |condition: &Condition| match condition {
-            Condition::Listing(..) => true,
-            // A directory may have no object with the tag.
-            Condition::Tags(key, _) => prefix.is_empty() || !matches!(key, TagKey::Existing(_)),
-            _ => condition.evaluate(requester, Facts::default()) == Truth::True,
-        };
-        let mut patterns = self.keys.iter().filter_map(|key| requester.expand(key));
-        let has_resource = match prefix {
-            "" => self.is_on_bucket || patterns.next().is_some(),
-            _ => patterns.any(|pattern| overlaps(&pattern, prefix)),
-        };
-        has_resource && self.conditions.iter().all(holds)
     }
 
     /// An `Allow` must certainly apply to all of a right. For a `Deny`, it is enough that it may apply to a part.
@@ -418,7 +416,8 @@ fn action(text: &str) -> Result<String, String> {
     let lower = text.to_ascii_lowercase();
     let pattern = if lower == "*" { Some("*") } else { lower.strip_prefix("s3:") };
     let names = || Action::NAMED.iter().flat_map(|it| [it.name, it.versioned_name]);
-    let known = pattern.filter(|it| names().any(|name| matches(it, &name.to_ascii_lowercase())));
+    let is_named = |pattern| names().any(|name| matches(pattern, &name.to_ascii_lowercase()));
+    let known = pattern.filter(|it| *it == LIST_ALL_BUCKETS || is_named(it));
     known.map(Into::into).ok_or_else(|| format!("Synod does not support the action {text:?}"))
 }
 
@@ -448,10 +447,20 @@ fn covers(pattern: &str, prefix: &str) -> bool {
     pattern.ends_with('*') && matches(pattern, prefix)
 }
 
-/// Whether a pattern may match a key with a prefix, by its text before the first wildcard.
+/// Whether a pattern matches any key with a prefix.
 fn overlaps(pattern: &str, prefix: &str) -> bool {
-    let fixed = pattern.split(['*', '?']).next().unwrap_or_default();
-    fixed.starts_with(prefix) || (fixed != pattern && prefix.starts_with(fixed))
+    completion(pattern, prefix).is_some()
+}
+
+/// A text with which a prefix becomes a match of a pattern, if there is one.
+fn completion<'a>(mut pattern: &'a str, prefix: &str) -> Option<&'a str> {
+    for found in prefix.chars() {
+        if pattern.starts_with('*') {
+            break;
+        }
+        pattern = pattern.strip_prefix([found, '?'])?;
+    }
+    Some(pattern)
 }
 
 #[cfg(test)]
@@ -477,6 +486,8 @@ mod tests {
             prop_assert_eq!(matches(&pattern, &key), is_match);
             prop_assert!(is_match || !covers(&pattern, &prefix));
             prop_assert!(!is_match || overlaps(&pattern, &prefix));
+            let completed = completion(&pattern, &prefix).map(|end| format!("{prefix}{end}"));
+            prop_assert!(completed.is_none_or(|key| matches(&pattern, &key)));
         }
     }
 }

@@ -220,7 +220,7 @@ impl Right {
     }
 
     /// What conditions see. `stored` is the version that the right names, if a condition needs it.
-    fn facts<'a>(&'a self, stored: Option<&'a Object>) -> Facts<'a> {
+    pub(crate) fn facts<'a>(&'a self, stored: Option<&'a Object>) -> Facts<'a> {
         let none: &[(String, String)] = &[];
         let stored_tags = stored.map_or(none, |object| &object.properties.tags);
         let existing_tags = match &self.tags {

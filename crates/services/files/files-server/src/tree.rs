@@ -85,7 +85,7 @@ impl Files {
     }
 
     /// What is [`visible`] at a path. If a policy denies the path as a file, the caller is refused whether or not it exists, unless
-    /// it is a directory that the caller may list.
+    /// it is a directory that the caller may list. A file that the caller may list but not read is refused too, not called absent.
     async fn undenied_item(
         &self,
         state: &State,
@@ -101,6 +101,10 @@ impl Files {
         let right = at(Action::STAT_OBJECT, path);
         if !is_allowed && !path.key().is_empty() && !allows(state, access, &right) {
             self.require(access, &[right]).await?;
+        }
+        let is_listed = || allows(state, access, &listing(at, path, "/"));
+        if item.is_none() && state.item(path)?.is_some() && is_listed() {
+            self.require(access, &[at(Action::GET_OBJECT, path)]).await?;
         }
         Ok(item)
     }
@@ -177,6 +181,13 @@ impl Files {
         path: &Path,
         attributes: Attributes,
     ) -> Result<(), Error> {
+        let [stat, creation] = [at(Action::STAT_OBJECT, path), below(Action::PUT_OBJECT, path)];
+        if !self.allows(access, &stat)
+            && !self.allows(access, &Right { is_prefix: false, ..creation })
+        {
+            // A success would tell that a directory exists which a policy hides.
+            self.item(access, path).await?;
+        }
         let (rights, path) = ([reach(path)], path.clone());
         self.change(access, &rights, move |state, now| {
             state.make_directory(&path, &attributes, now)

@@ -163,6 +163,14 @@ impl Condition {
         !test.is_negated && !test.values.iter().any(|value| value.contains(USER_VARIABLE))
     }
 
+    /// The values that it compares `s3:prefix` with.
+    pub(super) fn prefixes(&self) -> &[String] {
+        match self {
+            Self::Listing(ListingKey::Prefix, Test::Text(test)) => &test.values,
+            _ => &[],
+        }
+    }
+
     pub(super) fn tag_key(&self) -> Option<&TagKey> {
         if let Self::Tags(key, _) = self { Some(key) } else { None }
     }

@@ -53,41 +53,39 @@ impl ConditionText {
                 objections.push(format!("the condition {operator:?} must name a key"));
             }
             for (key, values) in keys {
-                conditions.push(condition(&operator, &key, values)?);
+                conditions.push(condition(&operator, &key, &values)?);
             }
         }
         Ok(conditions)
     }
 }
 
-fn condition(operator: &str, key: &str, values: Value) -> Result<Condition, String> {
+fn condition(operator: &str, key: &str, values: &Value) -> Result<Condition, String> {
     let unsupported = || format!("Synod does not support the condition {operator:?} on {key:?}");
-    let test = match (operator, key) {
+    // The values come last, so that an error names what is not supported, whatever their type is.
+    let text_test = |allows_sets: bool| {
+        let is_plain = |test: &TextTest| test.quantifier.is_none() && !test.is_optional;
+        let test = text_operator(operator).filter(|test| allows_sets || is_plain(test));
+        let test = test.ok_or_else(unsupported)?;
+        let values = with_known_variables(parse_texts(key, values)?)?;
+        Ok::<_, String>(TextTest { values, ..test })
+    };
+    let test = |allows_sets| match operator {
+        "Null" => parse_flags(key, values).map(Test::Absence),
+        _ => text_test(allows_sets).map(Test::Text),
+    };
+    Ok(match (operator, key) {
         ("IpAddress" | "NotIpAddress", "aws:SourceIp" | "aws:SourceIP") => {
             let texts = parse_texts(key, values)?.0;
             let networks = texts.iter().map(|text| text.parse()).collect::<Result<_, String>>()?;
-            return Ok(Condition::Address { networks, is_negated: operator == "NotIpAddress" });
+            Condition::Address { networks, is_negated: operator == "NotIpAddress" }
         }
-        ("Bool", "aws:SecureTransport") => return parse_flags(key, &values).map(Condition::Tls),
-        ("Null", _) => Test::Absence(parse_flags(key, &values)?),
-        _ => {
-            let test = text_operator(operator).ok_or_else(unsupported)?;
-            let values = with_known_variables(parse_texts(key, values)?)?;
-            Test::Text(TextTest { values, ..test })
-        }
-    };
-    if let Some(key) = tag_key(key) {
-        return Ok(Condition::Tags(key, test));
-    }
-    match (key, test) {
-        (_, Test::Text(test)) if test.quantifier.is_some() || test.is_optional => {
-            Err(unsupported())
-        }
-        ("s3:prefix", test) => Ok(Condition::Listing(ListingKey::Prefix, test)),
-        ("s3:delimiter", test) => Ok(Condition::Listing(ListingKey::Delimiter, test)),
-        ("aws:username", Test::Text(test)) => Ok(Condition::User(test)),
-        _ => Err(unsupported()),
-    }
+        ("Bool", "aws:SecureTransport") => Condition::Tls(parse_flags(key, values)?),
+        (_, "s3:prefix") => Condition::Listing(ListingKey::Prefix, test(false)?),
+        (_, "s3:delimiter") => Condition::Listing(ListingKey::Delimiter, test(false)?),
+        (_, "aws:username") => Condition::User(text_test(false)?),
+        _ => Condition::Tags(tag_key(key).ok_or_else(unsupported)?, test(true)?),
+    })
 }
 
 /// The test of an operator on strings, without its values.
@@ -120,8 +118,8 @@ fn tag_key(key: &str) -> Option<TagKey> {
     }
 }
 
-fn parse_texts(key: &str, values: Value) -> Result<OneOrMore<String>, String> {
-    serde_json::from_value(values).map_err(|_| format!("{key} needs a string, or a list of them"))
+fn parse_texts(key: &str, values: &Value) -> Result<OneOrMore<String>, String> {
+    OneOrMore::deserialize(values).map_err(|_| format!("{key} needs a string, or a list of them"))
 }
 
 /// Policies have truth values with and without quotes, alone and in lists.

@@ -139,6 +139,7 @@ fn a_condition_that_would_guard_nothing_is_refused() {
     mixed["Action"] = json!(["s3:GetObject", "s3:DeleteObject"]);
     for (statement, named) in [
         (mixed, "s3:DeleteObject"),
+        (statement("Deny", "s3:ListAllMyBuckets", json!({})), "cannot be denied"),
         (statement("Allow", "s3:PutObject", tag), "s3:PutObject"),
         (
             statement("Deny", "s3:GetObject", json!({"Null": {"s3:RequestObjectTagKeys": true}})),
@@ -171,6 +172,9 @@ fn only_the_new_elements_wait_for_cluster_version_6() {
     assert!(needs_it(own, json!({"Null": {"s3:prefix": false}})));
     assert!(needs_it("arn:aws:s3:::bucket/*", json!({"Null": {"s3:ExistingObjectTag/a": false}})));
     assert!(["*", "arn:aws:s3:::*", "arn:aws:s3:::*/*"].iter().all(|it| needs_it(it, json!({}))));
+    let mut all_buckets = statement("Allow", "s3:ListAllMyBuckets", json!({}));
+    all_buckets["Resource"] = own.into();
+    assert!(parse(&[all_buckets]).unwrap().needs_version_6());
 }
 
 #[test]

@@ -172,6 +172,37 @@ fn a_denial_with_the_variable_applies_to_a_caller_without_a_name() {
 }
 
 #[test]
+fn a_directory_shows_only_to_those_with_a_right_in_or_below_it() {
+    let on_all = |action| {
+        let mut statement = statement("Allow", "ann", action, "");
+        statement["Resource"] = "*".into();
+        statement
+    };
+    let own = json!({"StringLike": {"s3:prefix": "home/${aws:username}/*"}});
+    let others = json!({"StringNotLike": {"s3:prefix": "home/ann/*"}});
+    let top = json!({"StringEquals": {"s3:prefix": ["", "home/"], "s3:delimiter": "/"}});
+    let listing = |effect| statement(effect, "ann", "s3:ListBucket", "");
+    let directories = ["", "home/", "home/ann/", "home/ann/a/", "home/anna/", "home/bob/a/"];
+    for (statements, expected) in [
+        (vec![on_all("s3:GetBucketLocation")], "100000"),
+        (vec![on_all("s3:ListAllMyBuckets")], "100000"),
+        (vec![under(top, on_all("s3:ListBucket"))], "110000"),
+        (vec![under(own.clone(), on_all("s3:ListBucket"))], "111100"),
+        (vec![under(own.clone(), on_all("s3:*"))], "111100"),
+        (vec![under(own, listing("Allow"))], "111100"),
+        (vec![listing("Allow"), under(others, listing("Deny"))], "111100"),
+        (vec![statement("Allow", "ann", "s3:PutObject", "/home/a??/*")], "111100"),
+        (vec![listing("Allow")], "111111"),
+        (vec![on_all("s3:GetObject")], "111111"),
+    ] {
+        let group = group_with(&statements);
+        let is_seen = |prefix| allowed(&group, &Action::SEE.below(BUCKET, prefix)).contains("ann");
+        let seen = directories.map(|prefix| if is_seen(prefix) { '1' } else { '0' });
+        assert_eq!(String::from_iter(seen), expected, "{statements:?}");
+    }
+}
+
+#[test]
 fn a_condition_that_is_null_is_refused() {
     let denial = under(json!({"IpAddress": null}), statement("Deny", "*", "s3:ListBucket", ""));
     assert!(Policy::parse(json!({"Statement": denial}).to_string().into(), BUCKET).is_err());
@@ -222,6 +253,9 @@ fn what_a_policy_cannot_have_is_named() {
         ("Condition", json!({"StringLike": null}), "must name"),
         ("Principal", json!({"AWS": "${aws:username}"}), "variables"),
         ("Condition", json!({"StringEquals": {"aws:Referer": "a"}}), "aws:Referer"),
+        ("Condition", json!({"StringEquals": {"s3:max-keys": [1]}}), r#"on "s3:max-keys""#),
+        ("Condition", json!({"Null": {"s3:max-keys": 1}}), r#"on "s3:max-keys""#),
+        ("Condition", json!({"StringEquals": {"s3:prefix": [1]}}), "needs a string"),
         ("Action", json!("s3:GetObjectTorrent"), "s3:GetObjectTorrent"),
         ("Action", json!("s3:ListBucket"), "no action of a statement applies"),
         ("Principal", json!({"Service": "a"}), "Service"),
