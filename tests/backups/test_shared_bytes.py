@@ -78,6 +78,33 @@ def test_in_directory(run: Run) -> None:
         expect_once(cluster, copies=2)
 
 
+def test_beside_surviving_versions(run: Run) -> None:
+    """A deleted version returns above or below the one that shared its bytes. Its copy counts in the quota."""
+    with run.cluster(FREE_SOON, size=1, ports=("s3", "webhdfs")) as cluster:
+        bucket = Bucket(cluster.gateway("n1"), "logs").create()
+        bucket.set_versioning()
+        for key in ("log", "other"):
+            bucket.put(key, Content(key, MIB).whole())
+        webhdfs(cluster, "n1").request("APPEND", "/logs/log", [b"more"]).expect(200, "an append")
+        cluster.run("backup", "create", "backups")
+        saved, log = bucket.versions(), bucket.get("log")
+        newest, first, other = saved
+        restore = ("backup", "restore", "backups", "--files", "--only=logs")
+
+        for version in (first, other):
+            bucket.request("DELETE", version.key, versionId=version.id).expect(204, "a deletion")
+        cluster.run("files", "bucket", "logs", f"--quota={5 * MIB // 2}")
+        cluster.is_refused(*restore)
+        expect(bucket.versions() == [newest], f"a refused restore leaves {bucket.versions()}")
+        cluster.run("files", "bucket", "logs", f"--quota={4 * MIB}")
+        cluster.run(*restore)
+
+        bucket.request("DELETE", "log", versionId=newest.id).expect(204, "a deletion")
+        cluster.run(*restore)
+        expect(bucket.versions() == saved and bucket.get("log") == log, f"the versions are {bucket.versions()}")
+        cluster.expect_clean()
+
+
 def test_scheduled(run: Run) -> None:
     """Scheduled backups are made between the appends, and the cluster is restored from the last one."""
     with (run.cluster(FREE_SOON, size=1, has_master_key=True, ports=("s3", "webhdfs")) as cluster,

@@ -79,6 +79,14 @@ impl Object {
     pub(crate) fn since_ms(&self) -> u64 {
         if self.version.order == 0 { self.modified_ms } else { self.version.order >> RANDOM_BITS }
     }
+
+    /// Whether it was written before a version of the same name.
+    pub(crate) fn precedes(&self, other: Version) -> bool {
+        match self.version.order {
+            0 => self.last_modified_ms() < other.order >> RANDOM_BITS,
+            order => order < other.order,
+        }
+    }
 }
 
 /// What the size of a new head means for the quota of its bucket.
@@ -337,9 +345,14 @@ impl History<'_> {
             entry =
                 self.releasing(entry.if_unchanged(key.clone()).delete(key), &null, false, now)?;
         }
-        let version = Version { replaced_ms: Some(new.since_ms()), ..old.version };
-        let old = Object { version, ..old.clone() };
-        Ok(entry.put(self.key_of(&old), old.encode()))
+        Ok(self.keeping(entry, old, new.since_ms()))
+    }
+
+    /// Writes the record that a head has as an old version.
+    pub(crate) fn keeping(&self, entry: Entry, head: &Object, replaced_ms: u64) -> Entry {
+        let version = Version { replaced_ms: Some(replaced_ms), ..head.version };
+        let old = Object { version, ..head.clone() };
+        entry.put(self.key_of(&old), old.encode())
     }
 
     /// Has the effect of S3's copy to another name and deletion of this one, but moves no bytes.

@@ -9,10 +9,13 @@ use synod_api::synod::backup::v1::{FileRecord, SurveyFilesRequest, SurveyFilesRe
 use synod_cli::connection::Cluster;
 use synod_cli::problem::Problem;
 use synod_client::{Kind, UserChannel};
-use synod_files_server::Saved;
+use synod_files_server::{Blob, Saved};
 
 /// The bytes of the records of one request: less than any member accepts.
 const PAGE_BYTES: usize = 64 << 10;
+
+/// The bytes of the records that wait for the others of their blobs. Beyond that, a blob may count more than once.
+const WAITING_BYTES_MAX: usize = 64 << 20;
 
 /// The result of a survey.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -28,70 +31,118 @@ pub(super) async fn survey(
     files: &Verified,
     scope: Scope,
 ) -> Result<Finding, Problem> {
+    let shared_blobs = match scope {
+        Scope::Whole => BTreeSet::new(),
+        _ => shared_blobs(files).await,
+    };
     let mut records = files.records();
     let mut versioned_buckets = BTreeSet::new();
-    let mut longest = BTreeMap::new();
-    let mut survey = Survey { cluster, scope, finding: Finding::AsSaved };
-    // The cluster counts a blob once within a page. So the versions that add no bytes are in pages of their own, which are not summed.
-    let mut summed = Page::default();
-    let mut repeated = Page::default();
-    let mut added_bytes = 0;
+    let mut survey = Survey {
+        cluster,
+        scope,
+        page: Records::default(),
+        added_bytes: 0,
+        finding: Finding::AsSaved,
+    };
+    // The cluster counts a blob once within a page, so the versions that share one are sent together.
+    let mut waiting = BTreeMap::<Blob, Records>::new();
+    let mut waiting_bytes = 0;
     while let Some((key, value)) = records.recv().await {
-        let mut is_repeated = false;
+        let mut shared_blob = None;
         let is_compared = match Saved::decode(&key, value.clone()) {
             Ok(Saved::Bucket(bucket, _)) => {
                 versioned_buckets.extend(bucket.settings.is_versioned().then_some(bucket.name));
                 scope != Scope::Copies
             }
             Ok(Saved::Object(name, object)) => {
-                let is_versioned = versioned_buckets.contains(name.bucket());
-                if is_versioned && scope != Scope::Whole && object.size > 0 {
-                    let known_bytes: &mut u64 = longest.entry(object.blob).or_default();
-                    is_repeated = object.size <= *known_bytes;
-                    *known_bytes = object.size.max(*known_bytes);
-                }
+                shared_blob = shared_blobs.get(&object.blob);
                 // Without versions, a client's newer object rightly takes the place of the saved one.
-                scope != Scope::Whole || is_versioned
+                scope != Scope::Whole || versioned_buckets.contains(name.bucket())
             }
             Ok(Saved::Definition(_)) | Err(_) => false,
         };
-        if is_compared {
-            let page = if is_repeated { &mut repeated } else { &mut summed };
-            page.bytes += key.len() + value.len();
-            page.records.push(FileRecord { key, value });
+        let bytes = key.len() + value.len();
+        let record = FileRecord { key, value };
+        if let Some(blob) = shared_blob {
+            waiting.entry(*blob).or_default().push(record);
+            waiting_bytes += bytes;
+        } else if is_compared {
+            survey.add([Records { list: vec![record], bytes }]).await?;
         }
-        if summed.bytes >= PAGE_BYTES {
-            added_bytes = survey.compare(take(&mut summed), added_bytes).await?;
-        }
-        if repeated.bytes >= PAGE_BYTES {
-            survey.compare(take(&mut repeated), 0).await?;
+        if waiting_bytes >= WAITING_BYTES_MAX {
+            survey.add(take(&mut waiting).into_values()).await?;
+            waiting_bytes = 0;
         }
     }
-    survey.compare(summed, added_bytes).await?;
-    if repeated.bytes > 0 {
-        survey.compare(repeated, 0).await?;
-    }
+    survey.add(waiting.into_values()).await?;
+    survey.compare(survey.added_bytes).await?;
     Ok(survey.finding)
 }
 
-/// The records of one request.
+/// The blobs of which several versions have bytes.
+async fn shared_blobs(files: &Verified) -> BTreeSet<Blob> {
+    let mut records = files.records();
+    let mut seen = BTreeSet::new();
+    let mut shared = BTreeSet::new();
+    while let Some((key, value)) = records.recv().await {
+        if let Ok(Saved::Object(_, object)) = Saved::decode(&key, value)
+            && object.size > 0
+            && !seen.insert(object.blob)
+        {
+            shared.insert(object.blob);
+        }
+    }
+    shared
+}
+
 #[derive(Default)]
-struct Page {
-    records: Vec<FileRecord>,
+struct Records {
+    list: Vec<FileRecord>,
     bytes: usize,
+}
+
+impl Records {
+    fn push(&mut self, record: FileRecord) {
+        self.bytes += record.key.len() + record.value.len();
+        self.list.push(record);
+    }
 }
 
 struct Survey<'a> {
     cluster: &'a Cluster,
     scope: Scope,
+    /// The records of the next request.
+    page: Records,
+    /// What the restore adds with the records before those.
+    added_bytes: u64,
     finding: Finding,
 }
 
 impl Survey<'_> {
-    /// Returns what the restore adds with a page, if the pages before it add `added_bytes`.
-    async fn compare(&mut self, page: Page, added_bytes: u64) -> Result<u64, Problem> {
-        let request =
-            SurveyFilesRequest { scope: self.scope.into(), records: page.records, added_bytes };
+    /// Puts the records of each blob into one page. Those that need several get their own, of which only the largest counts.
+    async fn add(&mut self, blobs: impl IntoIterator<Item = Records>) -> Result<(), Problem> {
+        for records in blobs {
+            if self.page.bytes + records.bytes > PAGE_BYTES {
+                self.compare(self.added_bytes).await?;
+            }
+            let earlier_bytes = self.added_bytes;
+            for record in records.list {
+                if self.page.bytes >= PAGE_BYTES {
+                    self.compare(earlier_bytes).await?;
+                }
+                self.page.push(record);
+            }
+            if records.bytes > PAGE_BYTES {
+                self.compare(earlier_bytes).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Sends the page. The restore adds `added_bytes` beside it.
+    async fn compare(&mut self, added_bytes: u64) -> Result<(), Problem> {
+        let records = take(&mut self.page).list;
+        let request = SurveyFilesRequest { scope: self.scope.into(), records, added_bytes };
         let response = ask(self.cluster, &request).await?;
         for difference in &response.differences {
             eprintln!("WARNING: {difference}");
@@ -103,7 +154,8 @@ impl Survey<'_> {
             );
             self.finding = Finding::Differences;
         }
-        Ok(response.added_bytes)
+        self.added_bytes = self.added_bytes.max(response.added_bytes);
+        Ok(())
     }
 }
 

@@ -71,7 +71,10 @@ impl State {
         let is_left_out = match scope {
             RestoreScope::Whole if has_place => !self.was_deleted_lately(name, saved)?,
             RestoreScope::Whole => self.lacks(name, saved)?,
-            // The restore of a part skips the objects that exist, as its user expects.
+            RestoreScope::Part if self.bucket(name.bucket())?.settings.is_versioned() => {
+                !has_place && self.lacks(name, saved)?
+            }
+            // The other restores skip the objects that exist, as their users expect.
             RestoreScope::Part | RestoreScope::Copies => {
                 !has_place && !saved.version.is_current() && self.lacks(name, saved)?
             }

@@ -105,6 +105,10 @@ impl State {
             return Ok(None);
         }
         let Some(head) = &history.head else { return Ok(Some(saved)) };
+        if scope == RestoreScope::Part && head.precedes(saved) {
+            // The head is current again because this version was deleted. A delete marker would hide it.
+            return Ok((!saved.is_marker).then_some(Version { replaced_ms: None, ..saved }));
+        }
         // A head from before the bucket had versions has no order yet. `head_above` gives it one.
         let is_older = saved.order < head.version.order || head.version.order == 0;
         let replaced_ms = saved.replaced_ms.or(Some(now.time_ms));
@@ -153,6 +157,11 @@ impl State {
         let found = owners_history.find(Some(owner.id))?.filter(|found| found.blob == owner.blob);
         let mut found = found.ok_or(Refusal::NoSuchVersion)?;
         let shared = self.with_bytes_of(saved, &found)?.ok_or(Refusal::NoSuchVersion)?;
+        let is_own_head = owner.name == *name && found.version.replaced_ms.is_none();
+        if is_own_head && version.is_current() {
+            // The entry moves the owner's record, so it cannot also note the sharing in it.
+            return Err(Refusal::NoSuchVersion.into());
+        }
         if scope != RestoreScope::Whole {
             history.settings().check_encrypted(&shared).map_err(|_| Refusal::NoSuchVersion)?;
         }
@@ -163,7 +172,6 @@ impl State {
         let placed = Object { version, ..shared };
         let (mut entry, object) =
             history.restoring(Entry::blank(self), placed, size, scope, now)?;
-        let is_own_head = owner.name == *name && found.version.replaced_ms.is_none();
         match head_above(&history, version, now).filter(|_| is_own_head) {
             // The entry writes that record already.
             Some(head) => found = head,
@@ -233,6 +241,12 @@ impl History<'_> {
             .put_unique(key, object.encode());
         if let Size::Shared(_) = size {
             entry = self.indexing(entry, &object, now);
+        }
+        if let Some(head) = self.head.as_ref().filter(|_| version.is_current()) {
+            entry = self.keeping(entry, head, now.time_ms);
+            if head.version.is_marker {
+                entry = entry.delete(keys::version(&self.name, head.version));
+            }
         }
         if let Some(head) = head_above(self, version, now) {
             entry = entry.put(keys::version(&self.name, head.version), head.encode());

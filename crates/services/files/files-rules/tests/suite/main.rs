@@ -16,6 +16,7 @@ mod outcomes;
 mod owners;
 mod policy_elements;
 mod reported_settings;
+mod restore;
 mod rights;
 mod sharers;
 mod times;
