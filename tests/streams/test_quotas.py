@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect, wait_for
-from tests.harness.cluster import Cluster
+from tests.harness.cluster import UNAVAILABLE, Cluster
 from tests.harness.run import Run
 from tests.harness.s3 import KIB
 from tests.streams.installs import library
@@ -62,6 +62,8 @@ def other_writes_are_refused(cluster: Cluster) -> None:
         expect("has reached its quota" in ended.stderr, f"the commit ends with {ended}")
 
     eventually(commit_is_refused)
+    ended = cluster.attempt("produce", "orders", "more", "--timeout=5")
+    assert (ended.returncode, "has reached its quota" in ended.stderr) == (UNAVAILABLE, True), ended
     producer = library("confluent_kafka").Producer({**settings(cluster), "transactional.id": "shop", "retries": 1})
     producer.init_transactions(TIMEOUT_SECONDS)
     producer.begin_transaction()

@@ -101,7 +101,10 @@ impl Queue {
         if let Err(error) = Error::check(result.error_code, result.error_message.as_deref()) {
             let is_refused = matches!(error, Error::Refused(_))
                 && result.error_code != ErrorCode::UNKNOWN_SERVER_ERROR;
-            first.open_attempts -= u32::from(is_refused);
+            // A quota or a full disk refuses before the append.
+            if is_refused || result.error_code == ErrorCode::KAFKA_STORAGE_ERROR {
+                first.open_attempts -= 1;
+            }
             return Err(error);
         }
         if let Some(written) = self.batches.pop_front() {
