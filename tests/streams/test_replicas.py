@@ -154,6 +154,14 @@ def test_rights(run: Run) -> None:
         expect_audited(cluster, "kafka/AlterPartitionReassignments", "topic=other", user=ANN[0], result="refused")
         same(declare(target(cluster), "other", 1, 3), [])
 
+        # Kafka's tool resets the throttles when it verifies a reassignment.
+        api = library("confluent_kafka.admin")
+        reset = api.ConfigEntry("leader.replication.throttled.rate", None,
+                                incremental_operation=api.AlterConfigOpType.DELETE)
+        client = api.AdminClient(target(cluster).librdkafka())
+        broker = api.ConfigResource("broker", "1", incremental_configs=[reset])
+        client.incremental_alter_configs([broker])[broker].result()
+
 
 def newest_versions(address: str) -> list[int]:
     """Of Fetch, JoinGroup and AlterPartitionReassignments."""

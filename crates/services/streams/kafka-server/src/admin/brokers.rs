@@ -99,15 +99,17 @@ pub(super) async fn alter(
     configs: &[AlterableConfig],
     only_checks: bool,
 ) -> Result<(), Error> {
-    let access = call.access.about(format!("setting={}", OffsetRetention::NAME));
-    access.require_all(&[Need::Root]).await.map_err(failed)?;
     // As in Kafka, any setting can be reset. `kafka-reassign-partitions --verify` resets the throttles of replication.
     let has_effect = |config: &&AlterableConfig| {
         config.name == OffsetRetention::NAME || config.config_operation != DELETE
     };
     let changes: Vec<_> = configs.iter().filter(has_effect).collect();
+    if changes.is_empty() {
+        return Ok(());
+    }
+    let access = call.access.about(format!("setting={}", OffsetRetention::NAME));
+    access.require_all(&[Need::Root]).await.map_err(failed)?;
     let value = match changes[..] {
-        [] => return Ok(()),
         [it] if it.name == OffsetRetention::NAME && it.config_operation == DELETE => None,
         [it] if it.name == OffsetRetention::NAME && it.config_operation == SET => {
             Some(OffsetRetention::parse(it.value.as_deref().unwrap_or_default())?)
