@@ -7,6 +7,7 @@ from typing import Any
 from tests.checkers.history import NotDone, State
 from tests.checkers.logs import check_committed
 from tests.checkers.payloads import payload, value_of
+from tests.harness.checks import expect
 from tests.swarming import topics
 from tests.swarming.clients import Client
 from tests.swarming.libraries import kafka
@@ -86,7 +87,15 @@ class KafkaTransactions(Workload):
     def state(self, client: Client) -> State:
         for transactional_id in self.ids:
             fencing_producer(client, transactional_id)
+        # A restored cluster aborts the open transactions some seconds after its start. They hide later commits.
+        expect(self.ends(client, "read_committed") == self.ends(client, "read_uncommitted"), "a transaction is open")
         return {value: value for value in self.topic.values(client)}
+
+    def ends(self, client: Client, isolation: str) -> list[int]:
+        with topics.consumer(client, {"isolation.level": isolation}) as reader:
+            found = [reader.get_watermark_offsets(partition, WAIT_SECONDS) for partition in self.topic.at(0)]
+        expect(None not in found, "the end of a partition is not known")
+        return [end for _, end in found]
 
     def delete(self, client: Client) -> None:
         self.topic.delete(client)
