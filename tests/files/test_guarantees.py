@@ -32,6 +32,8 @@ OTHER_CALLS = set("""allows_now bucket bucket_for buckets change_bucket check ch
 # reads that.
 WITHOUT_USER = {"backup-server:export", "backup-server:open", "backup-server:read_stored",
                 "data-commands:begin_restore", "data-commands:export"}
+# It encrypts the parts, and repeats `complete_upload_at_once`. That needs several large parts: see `test_sizes.py`.
+CONTINUATIONS = {"s3-server:complete_upload"}
 
 
 class Search:
@@ -109,4 +111,4 @@ def test_every_path_is_taken() -> None:
         found = re.findall(r"\bfiles(?:\(\)\?)?\s*\.(\w+)\((?!&mut )", text)
         calls |= {f"{crate}:{it}" for it in found if it in methods and crate != "files-server"}
     assert methods == {call.partition(":")[2] for call in calls}, "a call has a receiver that is not named `files`"
-    assert calls - WITHOUT_USER <= {call for path in PATHS.values() for call in path.calls}
+    assert calls - WITHOUT_USER - CONTINUATIONS <= {call for path in PATHS.values() for call in path.calls}

@@ -140,7 +140,7 @@ def complete(world: World, request: Request, name: str, upload: str, content: by
         world.s3("root", "DELETE", name, uploadId=upload).expect(204, "an abort")
 
 
-@path(4, "s3-server", "create_upload begin_part complete_upload abort_upload")
+@path(4, "s3-server", "create_upload begin_part complete_upload_at_once abort_upload")
 def multipart(world: World, request: Request) -> None:
     """Begins an upload, or ends it under the settings that hold by then."""
     if not world.upload:
