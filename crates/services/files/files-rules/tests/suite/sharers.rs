@@ -125,7 +125,7 @@ fn the_index_does_not_lower_the_size_of_a_directory_that_can_be_renamed() {
     }
     let from = Path::new(BUCKET, "a").unwrap();
     let rename = |group: &Group, length: usize| {
-        let to = Path::new(BUCKET, &"b".repeat(length)).unwrap();
+        let to = Path::new(BUCKET, "b".repeat(length)).unwrap();
         group.entry(|state, now| state.rename_prefix(&from, &to, now))
     };
     group.indexes_sharing = false;
