@@ -55,7 +55,7 @@ pub struct Subscription {
     pub is_mirror: bool,
 }
 
-/// What a listener is told.
+/// What a listener receives.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Notice {
     /// The current object of a name has changed.
@@ -201,7 +201,7 @@ impl Mirror {
         Ok(())
     }
 
-    /// What it is told of a change that is old enough. A name that has been unsettled since `overdue` is reported as it is.
+    /// What the listener receives for a change that is old enough. A name that has been unsettled since `overdue` is reported as it is.
     fn settled(
         &mut self,
         state: &State,

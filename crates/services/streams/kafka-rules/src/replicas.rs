@@ -1,4 +1,4 @@
-//! The replicas that Kafka's clients have asked for, and what they are told.
+//! The replicas that Kafka's clients have asked for, and how Metadata reports them.
 //!
 //! Every partition has the replicas of its data group, whatever a client asks for. But tools compare what they have asked for with
 //! Metadata, and Terraform's provider repairs a difference at every run. So a topic stores the replication factor and the

@@ -34,7 +34,7 @@ impl Client {
         Self { follower, revisions }
     }
 
-    /// What it is told within some seconds: `+KEY` and `-KEY`, with buckets in brackets.
+    /// The events that it receives within some seconds: `+KEY` and `-KEY`, with buckets in brackets.
     fn hear(&mut self, group: &Group, seconds: usize) -> String {
         let mut heard = Vec::new();
         for _ in 0..seconds {

@@ -4,7 +4,7 @@
 //!
 //! 1. A static leader restarts, and continues in its generation without assigning.
 //! 2. An operator adds a partition.
-//! 3. A client before `JoinGroup` 9 was told that another member leads, so it does not watch the topic. Nobody reads the partition.
+//! 3. A client before `JoinGroup` 9 takes another member for the leader, so it does not watch the topic. No member reads the partition.
 //!
 //! A newer client does watch, but only for changes after its restart.
 
@@ -42,7 +42,7 @@ impl Assignments<'_> {
         self.record.member(&header.leader).filter(|leader| leader.instance.is_some())
     }
 
-    /// Whether nobody has the last partition of an assigned topic that `counts`.
+    /// Whether no member has the last partition of an assigned topic that `counts`.
     fn lack_last_partition(&self, counts: impl Fn(&Topic) -> bool) -> bool {
         let mut highest = BTreeMap::new();
         for (name, indexes) in self.record.members.iter().flat_map(Member::partitions) {
