@@ -44,17 +44,9 @@ impl fmt::Display for Policy {
 }
 
 /// There is no policy of this name.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[error("there is no load balancing policy `{0}`; use one of: {names}", names = Policy::ALL.map(Policy::name).join(", "))]
 pub struct UnknownPolicy(pub String);
-
-impl fmt::Display for UnknownPolicy {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let names = Policy::ALL.map(Policy::name).join(", ");
-        write!(f, "there is no load balancing policy `{}`; use one of: {names}", self.0)
-    }
-}
-
-impl std::error::Error for UnknownPolicy {}
 
 impl FromStr for Policy {
     type Err = UnknownPolicy;

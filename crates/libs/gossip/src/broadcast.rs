@@ -84,26 +84,15 @@ impl FromStr for Route {
 }
 
 /// Why a message is not sent.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum NotSent {
     /// It is longer than [`MESSAGE_BYTES_MAX`].
+    #[error("a message has at most {MESSAGE_BYTES_MAX} bytes")]
     TooLarge,
     /// [`MESSAGES_MAX`] messages are on their way.
+    #[error("{MESSAGES_MAX} messages are on their way; try again in a moment")]
     TooMany,
 }
-
-impl fmt::Display for NotSent {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::TooLarge => write!(f, "a message has at most {MESSAGE_BYTES_MAX} bytes"),
-            Self::TooMany => {
-                write!(f, "{MESSAGES_MAX} messages are on their way; try again in a moment")
-            }
-        }
-    }
-}
-
-impl std::error::Error for NotSent {}
 
 /// A message's sender, and its number there.
 type Id = (u64, u64);

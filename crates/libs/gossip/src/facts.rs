@@ -3,9 +3,9 @@
 use crate::codec::{put_varint, varint};
 use bytes::{Buf, BufMut, Bytes};
 use foca::{BroadcastHandler, Invalidates};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
-use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use synod_codec::DecodeError;
 
 use crate::Peer;
@@ -14,16 +14,9 @@ use crate::Peer;
 pub const FACTS_BYTES_MAX: usize = 1024;
 
 /// Facts are longer than [`FACTS_BYTES_MAX`].
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[error("facts about a node have at most {FACTS_BYTES_MAX} bytes")]
 pub struct TooLarge;
-
-impl fmt::Display for TooLarge {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "facts about a node have at most {FACTS_BYTES_MAX} bytes")
-    }
-}
-
-impl std::error::Error for TooLarge {}
 
 /// The facts of one node.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -84,7 +77,7 @@ impl SharedFacts {
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, AllFacts> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -5,33 +5,17 @@
 //! Every byte string has exactly one encoding, so that texts can be compared. Any other text is
 //! refused.
 
-use std::fmt::Write;
+use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, percent_encode};
+
+const ESCAPED: &AsciiSet = &CONTROLS.add(b' ').add(b'%');
 
 /// Encodes bytes.
 pub(crate) fn encode(bytes: &[u8]) -> String {
-    let mut text = String::with_capacity(bytes.len());
-    for byte in bytes {
-        match byte {
-            b'!'..=b'~' if *byte != b'%' => text.push(char::from(*byte)),
-            _ => write!(text, "%{byte:02X}").expect("writing to a string cannot fail"),
-        }
-    }
-    text
+    percent_encode(bytes, ESCAPED).to_string()
 }
 
 /// Decodes a text; `None` unless [`encode`] writes it exactly so.
 pub(crate) fn decode(text: &str) -> Option<Vec<u8>> {
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.as_bytes();
-    while let Some((first, behind)) = rest.split_first() {
-        if *first == b'%' {
-            let digits = std::str::from_utf8(behind.get(..2)?).ok()?;
-            bytes.push(u8::from_str_radix(digits, 16).ok()?);
-            rest = &behind[2..];
-        } else {
-            bytes.push(*first);
-            rest = behind;
-        }
-    }
+    let bytes = Vec::from_iter(percent_decode_str(text));
     (encode(&bytes) == text).then_some(bytes)
 }

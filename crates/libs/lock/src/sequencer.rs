@@ -22,38 +22,25 @@ pub struct Sequencer {
 }
 
 /// Why a text or a claim is not a sequencer.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, thiserror::Error)]
 pub enum SequencerError {
     /// The text has no `@` with a `:` after it.
+    #[error("it is not of the form MODE@GENERATION:CLAIM")]
     NotASequencer,
     /// The part before the `@` is not a mode.
+    #[error("its mode is not exclusive, shared or one-of-N")]
     UnknownMode,
     /// The generation is not a decimal number above 0 without leading zeros.
+    #[error("its generation is not a decimal number above 0")]
     BadGeneration,
     /// The claim is not percent-encoded in canonical form.
+    #[error("its claim is not percent-encoded in uppercase (%, the space and unprintable bytes)")]
     BadEncoding,
     /// The claim is not a lock's name and a lease in the form of the mode, or it is longer than
     /// [`KEY_BYTES_MAX`].
+    #[error("its claim is not a lock's name, a slash and a lease in the form of its mode")]
     BadClaim,
 }
-
-impl fmt::Display for SequencerError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::NotASequencer => "it is not of the form MODE@GENERATION:CLAIM",
-            Self::UnknownMode => "its mode is not exclusive, shared or one-of-N",
-            Self::BadGeneration => "its generation is not a decimal number above 0",
-            Self::BadEncoding => {
-                "its claim is not percent-encoded in uppercase (%, the space and unprintable bytes)"
-            }
-            Self::BadClaim => {
-                "its claim is not a lock's name, a slash and a lease in the form of its mode"
-            }
-        })
-    }
-}
-
-impl std::error::Error for SequencerError {}
 
 impl Sequencer {
     /// The sequencer of a claim.

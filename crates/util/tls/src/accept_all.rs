@@ -8,10 +8,11 @@ use crate::handshake::HandshakeError;
 use crate::limits::{ACCEPT_RETRY_DELAY, ACCEPTED_WAITING_MAX, HANDSHAKE_TIMEOUT, HANDSHAKES_MAX};
 use crate::server::ServerTls;
 use crate::stream::Stream;
+use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 use tokio::sync::mpsc;
@@ -145,7 +146,7 @@ async fn respond_to_plain_http(socket: &mut TcpStream) -> io::Result<()> {
 impl<Context> Shared<Context> {
     fn warn_once(&self, address: SocketAddr, text: String) {
         let news = Some((address.ip(), text));
-        let mut last = self.last_warning.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.last_warning.lock();
         if *last != news {
             let text = news.as_ref().map_or("", |(_, text)| text);
             warn!(port = self.port, %address, "closed a connection: {text}");

@@ -87,7 +87,10 @@ impl fmt::Display for TlsError {
                 write!(f, " has no section {wanted}; it looks like the {role}: are they swapped?")
             }
             Problem::Missing { wanted, looks_like: None } => {
-                write!(f, " has no section {wanted}; it must be PEM, not DER")
+                write!(
+                    f,
+                    " has no section {wanted}; it must be PEM, not DER, and needs a byte order mark if it is UTF-16"
+                )
             }
             Problem::EncryptedKey => {
                 write!(f, " needs a password, which is unsupported: decrypt it with openssl pkey")

@@ -10,8 +10,9 @@ use crate::dates::{self, Dates};
 use crate::error::{FileRole, TlsError};
 use crate::files;
 use crate::limits::{EXPIRY_WARNING, RELOAD_INTERVAL};
+use parking_lot::{Mutex, MutexGuard};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use tracing::{error, info, warn};
 
 /// A set of files, and how to build a configuration from them.
@@ -80,7 +81,7 @@ impl<F: ConfigFiles> WatchedConfig<F> {
     }
 
     fn lock(&self) -> MutexGuard<'_, State<F::Config>> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// Returns the current configuration, for a new connection.

@@ -37,7 +37,7 @@ fn attribute_text(attribute: &AttributeTypeAndValue<'_>) -> Option<String> {
     let name = ATTRIBUTES.iter().find(|(identifier, _)| *identifier == kind);
     Some(match (name, text(attribute)) {
         (Some((_, name)), Some(text)) => format!("{name}={}", escaped(&text)),
-        _ => format!("{kind}=#{}", hexadecimal(&attribute.attr_value().to_der_vec().ok()?)),
+        _ => format!("{kind}=#{}", hex::encode(attribute.attr_value().to_der_vec().ok()?)),
     })
 }
 
@@ -48,10 +48,6 @@ fn text(attribute: &AttributeTypeAndValue<'_>) -> Option<String> {
         Tag::BmpString => value.clone().bmpstring().ok().map(|text| text.string()),
         _ => String::from_utf8(value.data.to_vec()).ok(),
     }
-}
-
-fn hexadecimal(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// Escapes what has a meaning in a distinguished name.
