@@ -2,7 +2,8 @@
 
 use crate::limits::{BULK_BYTES, LATENCY_TARGET_DEFAULT, PRESENT_FOR, SHARE_PERCENT_MIN_DEFAULT};
 use crate::schedule::Schedule;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use parking_lot::{Mutex, MutexGuard};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use synod_consensus::GroupId;
 use tokio::time::sleep;
@@ -67,7 +68,7 @@ impl Pacer {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// From now on, the small writes of these groups do not slow each other's bulk work down. Replaces earlier such groups.

@@ -5,9 +5,9 @@
 //! returns to where it was an hour ago does not grow. Neither does one that has jumped once.
 
 use crate::diagnosis::{mebibytes, roughly};
+use parking_lot::Mutex;
 use prost::Message;
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 /// How often a member records its sizes.
@@ -113,7 +113,7 @@ struct Series {
 impl Growth {
     /// Takes the present sizes. Call it once in each [`SAMPLE_INTERVAL`].
     pub fn record(&self, sizes: impl IntoIterator<Item = (String, u64)>) {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.lock();
         all.values_mut().for_each(|series| series.absences += 1);
         for (name, bytes) in sizes {
             if all.len() < SERIES_MAX || all.contains_key(&name) {
@@ -131,7 +131,7 @@ impl Growth {
     /// How the size with this name has grown.
     #[must_use]
     pub fn trend(&self, name: &str) -> Trend {
-        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let all = self.0.lock();
         let Some(series) = all.get(name) else { return Trend::default() };
         let mut trend = Trend::default();
         for period in PERIODS {
@@ -219,9 +219,9 @@ mod tests {
     fn memory_is_bounded_and_deleted_objects_are_forgotten() {
         let growth = Growth::default();
         growth.record((0..2 * SERIES_MAX).map(|number| (number.to_string(), 1)));
-        assert_eq!(growth.0.lock().unwrap().len(), SERIES_MAX);
+        assert_eq!(growth.0.lock().len(), SERIES_MAX);
         (0..2 * SAMPLES_MAX).for_each(|_| growth.record([("0".to_owned(), 1)]));
-        let all = growth.0.lock().unwrap();
+        let all = growth.0.lock();
         assert_eq!((all.len(), all["0"].samples.len()), (1, SAMPLES_MAX));
     }
 }

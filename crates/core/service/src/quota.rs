@@ -5,8 +5,8 @@
 use crate::Finding;
 use crate::diagnosis::{Ranked, mebibytes, worst};
 use crate::growth::Growth;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
@@ -108,7 +108,7 @@ impl<Id: Ord> RecentSizes<Id> {
     where
         F: Future<Output = Measured> + Send + 'static,
     {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.lock();
         let last = all.get(&id);
         if let Some(last) = last.filter(|last| !last.is_due_again()) {
             return last.clone();

@@ -7,7 +7,6 @@
 //! file stays, and has no meaning by itself.
 
 use crate::private::FILE_MODE;
-use std::fmt;
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{self, Read, Seek, Write};
 use std::os::unix::fs::OpenOptionsExt;
@@ -26,9 +25,11 @@ pub struct DirectoryLock {
 }
 
 /// Why a data directory could not be locked. Nothing in it was changed.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum LockError {
     /// Another process holds the lock.
+    #[error("the data directory {directory} is in use by {}; stop that process or choose another directory",
+        holder.map_or("another process".to_owned(), |pid| format!("process {pid}")))]
     InUse {
         /// The data directory.
         directory: PathBuf,
@@ -36,6 +37,7 @@ pub enum LockError {
         holder: Option<u32>,
     },
     /// The lock file cannot be opened or locked.
+    #[error("cannot lock {path}: {error}; check that the directory exists and is writable")]
     Io {
         /// The lock file.
         path: PathBuf,
@@ -43,28 +45,6 @@ pub enum LockError {
         error: io::Error,
     },
 }
-
-impl fmt::Display for LockError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::InUse { directory, holder } => {
-                write!(f, "the data directory {} is in use by ", directory.display())?;
-                match holder {
-                    Some(pid) => write!(f, "process {pid}")?,
-                    None => write!(f, "another process")?,
-                }
-                write!(f, "; stop that process or choose another directory")
-            }
-            Self::Io { path, error } => write!(
-                f,
-                "cannot lock {}: {error}; check that the directory exists and is writable",
-                path.display()
-            ),
-        }
-    }
-}
-
-impl std::error::Error for LockError {}
 
 impl DirectoryLock {
     /// Acquires the lock without waiting.

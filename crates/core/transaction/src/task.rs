@@ -7,10 +7,11 @@ use crate::{
     Answer, CALL_BACKOFF_MAX, CALL_BACKOFF_MIN, CALL_RETRY_TIMEOUT, CALL_TRIES_MAX, Config, Effect,
     Found, Lost, Machine, Query, Request, Response, Tag, TransactionFault,
 };
+use parking_lot::{Mutex, MutexGuard};
 use std::fmt;
 use std::future::poll_fn;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 use synod_backoff::Backoff;
@@ -129,7 +130,7 @@ impl State {
 
 impl Io {
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     pub(crate) fn now(&self) -> Instant {

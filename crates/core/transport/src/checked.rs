@@ -9,10 +9,11 @@ mod tests;
 
 use crate::limits::{STREAM_LINGER_MAX, STREAM_PING_INTERVAL};
 use connection::Connection;
+use parking_lot::Mutex;
 use std::future::poll_fn;
 use std::io::{self, IoSlice};
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use synod_tls::{Layer, Stream};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -42,16 +43,12 @@ async fn keep_alive(connection: Arc<Mutex<Connection>>, mut dropped: oneshot::Re
     loop {
         tokio::select! {
             _ = &mut dropped => break,
-            _ = ticks.tick() => lock(&connection).tick(),
+            _ = ticks.tick() => connection.lock().tick(),
         }
     }
-    let closing = poll_fn(|context| lock(&connection).poll_close(context));
+    let closing = poll_fn(|context| connection.lock().poll_close(context));
     // The socket is closed in any case, and no service is left that could use an error.
     let _ = timeout(STREAM_LINGER_MAX, closing).await;
-}
-
-fn lock(connection: &Mutex<Connection>) -> MutexGuard<'_, Connection> {
-    connection.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// The service's end of a [`Connection`].
@@ -64,7 +61,7 @@ struct Checked {
 
 impl Layer for Checked {
     fn below(&self, action: &mut dyn FnMut(&mut Stream)) {
-        action(lock(&self.connection).socket());
+        action(self.connection.lock().socket());
     }
 }
 
@@ -74,7 +71,7 @@ impl AsyncRead for Checked {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        lock(&self.connection).poll_read(context, buffer)
+        self.connection.lock().poll_read(context, buffer)
     }
 }
 
@@ -92,7 +89,7 @@ impl AsyncWrite for Checked {
         context: &mut Context<'_>,
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        lock(&self.connection).poll_write(context, slices)
+        self.connection.lock().poll_write(context, slices)
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -100,10 +97,10 @@ impl AsyncWrite for Checked {
     }
 
     fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        lock(&self.connection).poll_flush(context)
+        self.connection.lock().poll_flush(context)
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        lock(&self.connection).poll_shutdown(context)
+        self.connection.lock().poll_shutdown(context)
     }
 }

@@ -1,9 +1,10 @@
 //! What has passed between this node and each peer, for metrics. Byte streams are not counted.
 
 use crate::limits::{LINKS_MAX, PINGS_MAX};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use synod_consensus::StoreId;
 use synod_metrics::{Durations, Histogram, doubling};
@@ -56,7 +57,7 @@ pub(crate) struct Pings(Mutex<VecDeque<Instant>>);
 
 impl Links {
     pub(crate) fn to(&self, store: StoreId) -> Arc<Link> {
-        let mut links = self.by_store.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut links = self.by_store.lock();
         if links.len() >= LINKS_MAX && !links.contains_key(&store) {
             links.retain(|_, link| Arc::strong_count(link) > 1);
         }
@@ -64,12 +65,12 @@ impl Links {
     }
 
     pub(crate) fn observe_until(&self, end: Instant) {
-        let mut until = self.observed_until.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut until = self.observed_until.lock();
         *until = until.max(Some(end));
     }
 
     pub(crate) fn are_observed(&self) -> bool {
-        let until = self.observed_until.lock().unwrap_or_else(PoisonError::into_inner);
+        let until = self.observed_until.lock();
         until.is_some_and(|until| Instant::now() < until)
     }
 }
@@ -108,7 +109,7 @@ impl Counter {
 
 impl Pings {
     fn lock(&self) -> MutexGuard<'_, VecDeque<Instant>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     pub(crate) fn sent(&self) {
@@ -146,7 +147,7 @@ mod tests {
         let connected = links.to(StoreId(1));
         connected.dropped.add(7);
         (2..3 * LINKS_MAX as u64).for_each(|store| drop(links.to(StoreId(store))));
-        assert!(links.by_store.lock().unwrap().len() <= LINKS_MAX);
+        assert!(links.by_store.lock().len() <= LINKS_MAX);
         assert_eq!(links.to(StoreId(1)).dropped.get(), 7);
     }
 }

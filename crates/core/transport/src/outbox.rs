@@ -9,8 +9,8 @@ use crate::limits::{
     OUTBOX_SHARE_BYTES, OUTBOX_TURN_BYTES, WRITE_BYTES_TARGET,
 };
 use crate::writer::SharedWriter;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use synod_consensus::GroupId;
 use tokio::sync::Notify;
 
@@ -53,8 +53,7 @@ struct GroupFrames {
 
 impl Outbox {
     fn lock(&self) -> MutexGuard<'_, Waiting> {
-        // The content is valid at every step, so a poisoned lock is harmless.
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+        self.waiting.lock()
     }
 
     /// Clears the queue and starts to accept frames.

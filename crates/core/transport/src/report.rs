@@ -2,8 +2,8 @@
 //! bury other messages.
 
 use crate::limits::REPORTS_REMEMBERED_MAX;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 
 /// The last message about each subject.
 #[derive(Debug, Default)]
@@ -14,7 +14,7 @@ pub(crate) struct Reports {
 impl Reports {
     /// Returns whether `text` differs from the last message about `subject`, and remembers it.
     pub(crate) fn is_new(&self, subject: &str, text: &str) -> bool {
-        let mut said = self.said.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut said = self.said.lock();
         if said.get(subject).is_some_and(|last| last == text) {
             return false;
         }
@@ -27,7 +27,7 @@ impl Reports {
 
     /// Forgets the last message about `subject`, so that it is logged if it occurs again.
     pub(crate) fn forget(&self, subject: &str) {
-        self.said.lock().unwrap_or_else(PoisonError::into_inner).remove(subject);
+        self.said.lock().remove(subject);
     }
 }
 

@@ -10,10 +10,11 @@ use crate::outbox::{Outbox, PushResult};
 use crate::report::Reports;
 use crate::{Frame, FrameKind, Hello, LocalPeer, Refusal, Service};
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard, RwLock};
 use std::collections::BTreeMap;
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use synod_consensus::{GroupId, StoreId};
 use synod_tls::{PeerTls, Stream};
 use tokio::net::TcpListener;
@@ -69,7 +70,7 @@ impl Addresses {
 
 impl Peer {
     fn addresses(&self) -> MutexGuard<'_, Addresses> {
-        self.addresses.lock().unwrap_or_else(PoisonError::into_inner)
+        self.addresses.lock()
     }
 
     /// Returns the address to dial.
@@ -113,18 +114,18 @@ pub(crate) struct Shared<L> {
 
 impl<L> Shared<L> {
     pub(crate) fn clones(&self) -> MutexGuard<'_, Clones> {
-        self.clones.lock().unwrap_or_else(PoisonError::into_inner)
+        self.clones.lock()
     }
 
     pub(crate) fn add_route(&self, store: StoreId, outbox: &Arc<Outbox>) {
-        let mut routes = self.routes.write().unwrap_or_else(PoisonError::into_inner);
+        let mut routes = self.routes.write();
         routes.insert(store, Arc::clone(outbox));
         drop(routes);
         self.route_changes.send_replace(());
     }
 
     pub(crate) fn remove_route(&self, store: StoreId, outbox: &Arc<Outbox>) {
-        let mut routes = self.routes.write().unwrap_or_else(PoisonError::into_inner);
+        let mut routes = self.routes.write();
         if routes.get(&store).is_some_and(|current| Arc::ptr_eq(current, outbox)) {
             routes.remove(&store);
         }
@@ -133,7 +134,7 @@ impl<L> Shared<L> {
     }
 
     fn remove_routes_to(&self, outbox: &Arc<Outbox>) {
-        let mut routes = self.routes.write().unwrap_or_else(PoisonError::into_inner);
+        let mut routes = self.routes.write();
         routes.retain(|_, current| !Arc::ptr_eq(current, outbox));
         outbox.close();
         drop(routes);
@@ -143,17 +144,17 @@ impl<L> Shared<L> {
     /// Returns the peer that identified itself as `store`, if it is connected.
     fn peer_of(&self, store: StoreId) -> Option<Arc<Peer>> {
         let outbox = {
-            let routes = self.routes.read().unwrap_or_else(PoisonError::into_inner);
+            let routes = self.routes.read();
             Arc::clone(routes.get(&store)?)
         };
-        let peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
+        let peers = self.peers.lock();
         let is_its = |(peer, _): &&(Arc<Peer>, AbortHandle)| Arc::ptr_eq(&peer.outbox, &outbox);
         peers.values().find(is_its).map(|(peer, _)| Arc::clone(peer))
     }
 
     /// Returns the addresses at which this node dials the peer `name`.
     pub(crate) fn addresses_of(&self, name: &str) -> Vec<String> {
-        let peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
+        let peers = self.peers.lock();
         peers.get(name).map(|(peer, _)| peer.addresses().all.clone()).unwrap_or_default()
     }
 
@@ -164,7 +165,7 @@ impl<L> Shared<L> {
 
     /// Dials the peer `name` without further delay, because it was heard from.
     pub(crate) fn dial_now(&self, name: &str) {
-        let peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
+        let peers = self.peers.lock();
         if let Some((peer, _)) = peers.get(name) {
             peer.dial_now.notify_waiters();
         }
@@ -253,7 +254,7 @@ impl<L: LocalPeer> Transport<L> {
     /// Sets the peers to dial. Peers that remain keep their connections; changed addresses take
     /// effect on the next connection attempt. Can be called from any thread.
     pub fn set_peers(&self, wanted: &[PeerAddress]) {
-        let mut peers = self.shared.peers.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut peers = self.shared.peers.lock();
         peers.retain(|name, (peer, task)| {
             let stays = wanted.iter().any(|one| one.name == *name);
             if !stays {
@@ -313,7 +314,7 @@ impl<L: LocalPeer> Transport<L> {
             return None;
         }
         let outbox = {
-            let routes = self.shared.routes.read().unwrap_or_else(PoisonError::into_inner);
+            let routes = self.shared.routes.read();
             routes.get(&store).cloned()
         };
         let pushed = match &outbox {
@@ -369,14 +370,14 @@ impl<L: LocalPeer> Transport<L> {
     /// Reconnects to every dialled peer, because [`LocalPeer::hello`] has changed.
     pub fn renew_hello(&self) {
         self.shared.hello_changes.send_modify(|count| *count += 1);
-        let peers = self.shared.peers.lock().unwrap_or_else(PoisonError::into_inner);
+        let peers = self.shared.peers.lock();
         peers.values().for_each(|(peer, _)| peer.dial_now.notify_waiters());
     }
 
     /// Returns whether this node has an outgoing connection to `store`.
     #[must_use]
     pub fn is_connected(&self, store: StoreId) -> bool {
-        let routes = self.shared.routes.read().unwrap_or_else(PoisonError::into_inner);
+        let routes = self.shared.routes.read();
         routes.contains_key(&store)
     }
 
@@ -426,7 +427,7 @@ impl<L: LocalPeer> Transport<L> {
 
     /// Closes every connection and stops accepting. Queued frames are dropped.
     pub fn close(&self) {
-        let mut tasks = self.tasks.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut tasks = self.tasks.lock();
         tasks.drain(..).for_each(|task| task.abort());
         self.set_peers(&[]);
     }

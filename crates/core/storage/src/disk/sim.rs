@@ -18,10 +18,11 @@ mod tree;
 
 use super::{Disk, DiskFile, Space};
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 use state::State;
 use std::fmt;
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use synod_codec::{Writer, checksum};
 use tree::FileId;
 
@@ -208,7 +209,7 @@ impl SimDisk {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.shared.lock().expect("no code path panics while it holds this lock")
+        self.shared.lock()
     }
 
     fn handle(&self, id: FileId, incarnation: u64) -> Arc<dyn DiskFile> {

@@ -58,12 +58,13 @@ use lsm_tree::{
 use memtable::Memtable;
 use merge_filter::{MergeControl, MergeFilters};
 use pacing::Pacing;
+use parking_lot::{Mutex, MutexGuard};
 use scrub::Scrub;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use synod_consensus::GroupId;
 use synod_pacer::Pacer;
 use tables::Tables;
@@ -410,7 +411,7 @@ impl Shared {
         &self,
         sealed: impl FnOnce(&mut Writer) -> Option<Arc<Memtable>>,
     ) -> MutexGuard<'_, Writer> {
-        let _replacing = self.replacing.lock().unwrap_or_else(PoisonError::into_inner);
+        let _replacing = self.replacing.lock();
         // The tree answers only between changes of its files. The writer is not locked yet, so writes need not wait with us.
         let files = Tables::of(&self.tree);
         self.tree_bytes.store(self.tree.disk_space(), Ordering::Relaxed);
@@ -434,7 +435,7 @@ impl Shared {
     }
 
     fn replaced(&self) -> MutexGuard<'_, Vec<Tables>> {
-        self.replaced.lock().unwrap_or_else(PoisonError::into_inner)
+        self.replaced.lock()
     }
 
     /// Lets new views read the current files after a merge.
@@ -455,7 +456,7 @@ impl Shared {
 
     fn lock_writer_at_once(&self) -> MutexGuard<'_, Writer> {
         // A panic during a batch leaves `visible` below it, so the state is still consistent.
-        self.writer.lock().unwrap_or_else(PoisonError::into_inner)
+        self.writer.lock()
     }
 
     fn check_running(&self) -> Result<(), EngineError> {
@@ -470,7 +471,7 @@ impl Shared {
     }
 
     fn stopped(&self) -> MutexGuard<'_, Option<EngineError>> {
-        self.stopped.lock().unwrap_or_else(PoisonError::into_inner)
+        self.stopped.lock()
     }
 }
 
@@ -564,7 +565,7 @@ impl Engine for LsmEngine {
     fn survey_files(&self) {
         let Shared { tree, diagnosis, scrub, .. } = &*self.shared;
         let tables = self.shared.lock_writer().tables.clone();
-        let mut scrub = scrub.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut scrub = scrub.lock();
         scrub.survey(&tree.tree_config().path, &tables, diagnosis);
         if self.shared.segments.are_used() {
             let _pinned = self.shared.open_view();
@@ -577,7 +578,7 @@ impl Engine for LsmEngine {
     }
 
     fn scrub(&self, bytes_max: u64) -> u64 {
-        let mut scrub = self.shared.scrub.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut scrub = self.shared.scrub.lock();
         let bytes = scrub.read(bytes_max, &self.shared.diagnosis);
         if !self.shared.segments.are_used() {
             return bytes;

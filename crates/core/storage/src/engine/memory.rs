@@ -16,9 +16,10 @@ use super::{
     Direction, Engine, EngineError, KeyBounds, ScanWithRemoved, View, WriteBatch, check_batch,
 };
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use versions::{Sequence, Versions};
 
 /// Items that a scan reads per lock acquisition: few enough that writers never wait long, many
@@ -83,7 +84,7 @@ impl MemoryEngine {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.shared.lock().expect("no code path panics while it holds this lock")
+        self.shared.lock()
     }
 }
 

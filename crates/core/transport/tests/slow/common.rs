@@ -4,10 +4,11 @@
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use synod_consensus::{GroupId, Protocol, StoreId};
 use synod_testkit::authority::Authority;
@@ -65,7 +66,7 @@ pub struct Shared(pub Arc<TestNode>);
 
 impl LocalPeer for Shared {
     fn hello(&self) -> Hello {
-        self.0.hello.lock().unwrap().clone()
+        self.0.hello.lock().clone()
     }
 
     fn oldest_protocol(&self) -> u32 {
@@ -73,7 +74,7 @@ impl LocalPeer for Shared {
     }
 
     fn admit(&self, _dialled: Option<&str>, peer: &Hello) -> Result<(), Refusal> {
-        let mut known = self.0.known.lock().unwrap();
+        let mut known = self.0.known.lock();
         let store = *known.entry(peer.name.clone()).or_insert(peer.store);
         if store == peer.store {
             Ok(())
@@ -91,7 +92,7 @@ impl LocalPeer for Shared {
     }
 
     fn accept_stream(&self, from: StoreId, service: Service) -> Result<TakeStream, Refusal> {
-        let offered = self.0.services.lock().unwrap().get(&service).cloned();
+        let offered = self.0.services.lock().get(&service).cloned();
         let sender = offered.ok_or_else(|| Refusal::unknown_service(service))?;
         Ok(Box::new(move |stream| drop(sender.send((from, stream)))))
     }

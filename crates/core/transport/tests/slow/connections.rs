@@ -129,7 +129,7 @@ async fn a_peer_that_restarts_is_found_again() {
 #[tokio::test]
 async fn a_store_that_changed_under_a_name_is_refused_and_told_why() {
     let (b, mut a) = (start("b", 2).await, start("a", 3).await);
-    b.node.0.known.lock().unwrap().insert("a".to_owned(), StoreId(1));
+    b.node.0.known.lock().insert("a".to_owned(), StoreId(1));
     a.transport.set_peers(&[at("b", b.address)]);
     assert_eq!(next(&mut a).await, Seen::RefusedBy("b".to_owned(), RefusalCode::StoreChanged));
     assert!(!a.transport.is_connected(StoreId(2)));
@@ -152,8 +152,8 @@ async fn a_new_greeting_reaches_every_dialled_peer() {
     let (a, mut b) = (start("a", 1).await, start("b", 2).await);
     a.transport.set_peers(&[at("b", b.address)]);
     send_until_seen(&a, &mut b, 2, "first").await;
-    b.node.0.known.lock().unwrap().insert("a".to_owned(), StoreId(9));
-    a.node.0.hello.lock().unwrap().store = StoreId(9);
+    b.node.0.known.lock().insert("a".to_owned(), StoreId(9));
+    a.node.0.hello.lock().store = StoreId(9);
     a.transport.renew_hello();
     let heard = async {
         loop {

@@ -36,7 +36,7 @@ async fn refused(mut a: Started, b: Started) {
     a.transport.set_peers(&[at("b", b.address)]);
     assert_eq!(next(&mut a).await, Seen::RefusedBy("b".to_owned(), RefusalCode::Encryption));
     assert!(!a.transport.is_connected(StoreId(2)));
-    assert!(b.node.0.known.lock().unwrap().is_empty(), "nobody greeted it");
+    assert!(b.node.0.known.lock().is_empty(), "nobody greeted it");
 }
 
 #[tokio::test]
@@ -59,8 +59,8 @@ async fn another_authoritys_node_is_refused_and_told_so() {
     };
     timeout(TIMEOUT, connected).await.expect("those of one authority connect");
     assert!(!a.transport.is_connected(StoreId(2)) && !b.transport.is_connected(StoreId(1)));
-    assert!(a.node.0.known.lock().unwrap().is_empty());
-    assert!(!b.node.0.known.lock().unwrap().contains_key("a"));
+    assert!(a.node.0.known.lock().is_empty());
+    assert!(!b.node.0.known.lock().contains_key("a"));
     assert!(c.seen.try_recv().is_err(), "nobody refused it");
 }
 
@@ -70,7 +70,7 @@ async fn who_encrypts_does_not_fall_back_to_plain_text() {
     let (a, b) = (start("a", 1).await, start_as("b", 2, None).await);
     let first = talk_first_bytes(&a, b.address).await;
     assert_eq!(first[0], 0x16, "a handshake of TLS, and nothing else");
-    assert!(b.node.0.known.lock().unwrap().is_empty());
+    assert!(b.node.0.known.lock().is_empty());
 }
 
 /// What `a` says first to an address, and the real node's answer to it.

@@ -67,7 +67,7 @@ impl Site {
 }
 
 fn change_hello(node: &Started, change: impl FnOnce(&mut Hello)) {
-    change(&mut node.node.0.hello.lock().unwrap());
+    change(&mut node.node.0.hello.lock());
 }
 
 /// Whether `b` admits `a`, which dials it. If not, `a` gets the reason, and `b`'s node no event.
@@ -83,7 +83,7 @@ async fn is_admitted(a: &mut Started, b: &Started) -> bool {
         () = connected => true,
         seen = next(a) => {
             assert_eq!(seen, Seen::RefusedBy("b".to_owned(), RefusalCode::Encryption));
-            assert!(!b.node.0.known.lock().unwrap().contains_key("a"));
+            assert!(!b.node.0.known.lock().contains_key("a"));
             false
         }
     }
@@ -158,7 +158,7 @@ async fn a_node_that_wants_to_join_gets_only_that_service_which_learns_its_hosts
     change_hello(&a, |hello| hello.joining = true);
     let (sender, mut streams) = mpsc::unbounded_channel();
     let offered = [Service::JOIN, Service::GROUP].map(|service| (service, sender.clone()));
-    b.node.0.services.lock().unwrap().extend(offered);
+    b.node.0.services.lock().extend(offered);
     assert!(is_admitted(&mut a, &b).await);
     let refused = a.transport.open_stream(StoreId(2), Service::GROUP).await.unwrap_err();
     assert_eq!(refused.kind(), ErrorKind::Unsupported);
@@ -172,7 +172,7 @@ async fn a_node_that_wants_to_join_gets_only_that_service_which_learns_its_hosts
 #[tokio::test]
 async fn a_node_that_wants_to_join_cannot_send_messages() {
     let (a, mut b) = (start("a", 1).await, start("b", 2).await);
-    let hello = Hello { joining: true, ..a.node.0.hello.lock().unwrap().clone() };
+    let hello = Hello { joining: true, ..a.node.0.hello.lock().clone() };
     let frames = [framed(FrameKind::Hello, &hello.encode()), framed(FrameKind::Group, b"vote")];
     talk(b.address, &frames.concat()).await;
     assert!(b.seen.try_recv().is_err());

@@ -26,7 +26,7 @@ const MUCH_BYTES: usize = 8 << 20;
 
 fn offer(node: &Started) -> Streams {
     let (sender, streams) = mpsc::unbounded_channel();
-    node.node.0.services.lock().unwrap().insert(SERVICE, sender);
+    node.node.0.services.lock().insert(SERVICE, sender);
     streams
 }
 
@@ -133,7 +133,7 @@ async fn bytes_that_come_together_with_the_answer_are_not_lost() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let b = start("b", 2).await;
-    let hello = b.node.0.hello.lock().unwrap().clone();
+    let hello = b.node.0.hello.lock().clone();
     tokio::spawn(scripted(listener, hello, |_| {
         let mut raw = framed(FrameKind::Opened, b"");
         Frame::data(Bytes::from_static(b"glued")).encode_into(&mut raw);
@@ -167,7 +167,7 @@ async fn a_store_without_a_connection_gets_no_stream() {
 #[tokio::test]
 async fn a_stranger_gets_no_stream() {
     let (a, b, mut streams) = connected().await;
-    b.node.0.known.lock().unwrap().insert("a".to_owned(), StoreId(9));
+    b.node.0.known.lock().insert("a".to_owned(), StoreId(9));
     let error = open(&a, 2, SERVICE).await.unwrap_err();
     assert_eq!(error.kind(), io::ErrorKind::ConnectionRefused, "{error}");
     assert!(streams.try_recv().is_err());
@@ -181,8 +181,8 @@ async fn a_stranger_gets_no_stream() {
 #[tokio::test]
 async fn another_store_at_the_address_gets_no_stream() {
     let (a, b, mut streams) = connected().await;
-    b.node.0.hello.lock().unwrap().store = StoreId(5);
-    a.node.0.known.lock().unwrap().remove("b");
+    b.node.0.hello.lock().store = StoreId(5);
+    a.node.0.known.lock().remove("b");
     let error = open(&a, 2, SERVICE).await.unwrap_err();
     assert_eq!(error.kind(), io::ErrorKind::ConnectionRefused, "{error}");
     assert!(streams.try_recv().is_err());
@@ -195,7 +195,7 @@ async fn a_peer_that_knows_no_streams_is_named_in_the_error() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let b = start("b", 2).await;
-    let hello = b.node.0.hello.lock().unwrap().clone();
+    let hello = b.node.0.hello.lock().clone();
     tokio::spawn(scripted(listener, hello, |_| Vec::new()));
     let a = start("a", 1).await;
     connect(&a, "b", address, 2).await;
@@ -208,7 +208,7 @@ async fn a_peer_that_knows_no_streams_is_named_in_the_error() {
 #[tokio::test]
 async fn who_does_not_wait_for_the_answer_gets_no_stream() {
     let (a, b, mut streams) = connected().await;
-    let hello = a.node.0.hello.lock().unwrap().encode();
+    let hello = a.node.0.hello.lock().encode();
     let raw = [
         framed(FrameKind::Hello, &hello),
         framed(FrameKind::Open, &SERVICE.encode()),

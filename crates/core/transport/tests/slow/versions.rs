@@ -17,7 +17,7 @@ use tokio::time::timeout;
 
 /// How a node greets that speaks only the oldest version.
 fn old_hello(of: &Started) -> Hello {
-    Hello { version: PROTOCOL_VERSION_MIN, ..of.node.0.hello.lock().unwrap().clone() }
+    Hello { version: PROTOCOL_VERSION_MIN, ..of.node.0.hello.lock().clone() }
 }
 
 async fn send(socket: &mut Stream, kind: FrameKind, body: &[u8]) {

@@ -5,9 +5,9 @@
 
 use crate::{BLOCK_BYTES, CHUNK_BYTES_MAX};
 use bytes::Bytes;
+use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::ops::{Deref, DerefMut};
-use std::sync::{Mutex, PoisonError};
 
 /// The size of the buffers that a process keeps unused, in bytes: about as much as the number in use varies under load.
 const IDLE_BYTES_MAX: usize = 48 << 20;
@@ -38,7 +38,7 @@ impl Buffer {
             return Self { bytes: Vec::with_capacity(bytes), is_pooled: false };
         }
         let capacity = (bytes - SLACK_BYTES).next_power_of_two() + SLACK_BYTES;
-        let idle = POOL.lock().unwrap_or_else(PoisonError::into_inner).take(capacity);
+        let idle = POOL.lock().take(capacity);
         Self { bytes: idle.unwrap_or_else(|| Vec::with_capacity(capacity)), is_pooled: true }
     }
 
@@ -76,9 +76,7 @@ impl Pool {
 impl Drop for Buffer {
     fn drop(&mut self) {
         if self.is_pooled {
-            POOL.lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .give(std::mem::take(&mut self.bytes));
+            POOL.lock().give(std::mem::take(&mut self.bytes));
         }
     }
 }

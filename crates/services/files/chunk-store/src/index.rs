@@ -16,8 +16,9 @@ use layout::{
     decode_record, decode_segment_number, encode_record, mark_bounds, mark_key, segment_bounds,
     segment_key,
 };
+use parking_lot::{Mutex, MutexGuard};
 use std::ops::Bound;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use synod_storage::{Engine, EngineError, KeyBounds, WriteBatch};
 
 /// The engine's note that has the next start rebuild the index. A start reads too little of it to find the damage again.
@@ -173,7 +174,7 @@ impl Index {
     }
 
     fn lock_summary(&self) -> MutexGuard<'_, Summary> {
-        self.summary.lock().unwrap_or_else(PoisonError::into_inner)
+        self.summary.lock()
     }
 }
 

@@ -2,9 +2,10 @@
 
 use crate::error::{Failure, lacks_descriptors, lacks_space};
 use crate::segment::{DIRECTORY, Segment, is_temporary, number_of, path_of, temporary_path_of};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use synod_storage::{Disk, DiskFile, Space};
 
 /// The segments that a store keeps open, out of tens of thousands: the node has few file descriptors
@@ -117,7 +118,7 @@ impl Segments {
     }
 
     fn lengths(&self) -> MutexGuard<'_, BTreeMap<u64, u64>> {
-        self.lengths.lock().unwrap_or_else(PoisonError::into_inner)
+        self.lengths.lock()
     }
 
     /// Creates the directory again if it has vanished.
@@ -157,7 +158,7 @@ impl Segments {
     }
 
     fn cache(&self) -> MutexGuard<'_, Cache> {
-        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
+        self.cache.lock()
     }
 }
 

@@ -15,7 +15,8 @@ use super::merge_filter::MergeControl;
 use super::relocation::Urgency;
 use lsm_tree::AbstractTree;
 use lsm_tree::compaction::Leveled;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use parking_lot::{Condvar, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -133,8 +134,7 @@ impl Compactor {
             let may_shrink = (state.has_work || state.is_merging) && !state.has_ended;
             state.unmerged > runs_max && may_shrink
         };
-        let state = self.signal.lock();
-        drop(self.signal.changed.wait_while(state, behind).unwrap_or_else(PoisonError::into_inner));
+        self.signal.changed.wait_while(&mut self.signal.lock(), behind);
     }
 }
 
@@ -152,7 +152,7 @@ impl Drop for Compactor {
 
 impl Signal {
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// Waits for work and takes it. Returns who waits for a rewrite, or `None` when the engine closes.
@@ -161,13 +161,13 @@ impl Signal {
             |state: &mut State| !state.has_work && state.rewrites.is_empty() && !state.is_stopping;
         while shared.drop_replaced() | shared.segments.free_unused() {
             let waited =
-                self.changed.wait_timeout_while(self.lock(), REPLACED_CHECK_INTERVAL, idle);
-            if !waited.unwrap_or_else(PoisonError::into_inner).1.timed_out() {
+                self.changed.wait_while_for(&mut self.lock(), idle, REPLACED_CHECK_INTERVAL);
+            if !waited.timed_out() {
                 break;
             }
         }
-        let waited = self.changed.wait_while(self.lock(), idle);
-        let mut state = waited.unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.lock();
+        self.changed.wait_while(&mut state, idle);
         state.has_work = false;
         state.is_merging = true;
         let rewrites = std::mem::take(&mut state.rewrites);

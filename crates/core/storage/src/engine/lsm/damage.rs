@@ -6,11 +6,12 @@ use super::{EngineError, LsmOptions};
 use lsm_tree::checksum::ChecksummedWriter;
 use lsm_tree::file::TABLES_FOLDER;
 use lsm_tree::{Checksum, Error, Table};
+use parking_lot::Mutex;
 use rustix::io::Errno;
 use std::fs::File;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 /// Why an engine cannot be opened.
 #[derive(Debug)]
@@ -95,7 +96,7 @@ impl Diagnosis {
     }
 
     fn search(&self, tables: &[Table]) -> Option<Arc<PathBuf>> {
-        let mut found = self.found.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut found = self.found.lock();
         let known = tables.iter().find(|table| found.as_ref() == Some(&table.path));
         let damaged = known.or_else(|| tables.iter().find(|table| !is_intact(table)))?;
         Some(Arc::clone(found.insert(Arc::clone(&damaged.path))))

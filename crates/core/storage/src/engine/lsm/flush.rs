@@ -9,10 +9,11 @@ use super::view::LsmView;
 use super::{SUPERSEDED, Sequence, Shared, blobs};
 use bytes::Bytes;
 use lsm_tree::{AbstractTree, InternalValue, ValueType};
+use parking_lot::MutexGuard;
 use std::collections::BTreeMap;
 use std::ops::Bound;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, MutexGuard, PoisonError};
 
 /// The conversion frees the old copies after this many bytes, or after a quarter of the tree. That rewrites its tables.
 const CONVERTED_BYTES_PER_REWRITE: u64 = 256 << 20;
@@ -169,11 +170,11 @@ impl Shared {
     }
 
     pub(super) fn sealer(&self) -> MutexGuard<'_, Sealer> {
-        self.sealer.lock().unwrap_or_else(PoisonError::into_inner)
+        self.sealer.lock()
     }
 
     fn discards(&self) -> MutexGuard<'_, Discards> {
-        self.discards.lock().unwrap_or_else(PoisonError::into_inner)
+        self.discards.lock()
     }
 
     /// See [`crate::Engine::discard`]. A flush under way may be writing the first extents.

@@ -10,7 +10,8 @@
 
 use super::{Memtable, Sequence, Shared, Writer};
 use bytes::Bytes;
-use std::sync::{Arc, MutexGuard, PoisonError};
+use parking_lot::MutexGuard;
+use std::sync::Arc;
 
 /// A batch with this many changes is large: inserting them takes milliseconds.
 pub(super) const LARGE_BATCH_CHANGES: usize = 4096;
@@ -61,7 +62,7 @@ impl Shared {
 
     /// No large batch is in progress while the guard lives. It is taken before the writer's lock.
     pub(super) fn wait_for_large_batch(&self) -> MutexGuard<'_, ()> {
-        self.large_batch.lock().unwrap_or_else(PoisonError::into_inner)
+        self.large_batch.lock()
     }
 
     /// Whether a batch could reach the number of a large one in progress.

@@ -16,9 +16,9 @@ use super::Sequence;
 use arena::{Arena, Place};
 use bytes::Bytes;
 use index::Index;
+use parking_lot::{RwLock, RwLockReadGuard};
 use std::collections::VecDeque;
 use std::ops::{Bound, ControlFlow, RangeBounds};
-use std::sync::{PoisonError, RwLock, RwLockReadGuard};
 
 /// The memory of an entry besides its key and value: its header, and its share of nodes that are half full.
 const ENTRY_OVERHEAD_BYTES: usize = 72;
@@ -50,8 +50,7 @@ struct Content {
 impl Memtable {
     /// Adds an entry; `None` is a tombstone. Returns the memory that it takes, in bytes.
     pub(super) fn insert(&self, key: &[u8], value: Option<&Bytes>, sequence: Sequence) -> u64 {
-        // Only a failed allocation could interrupt an insert, and that ends the process.
-        let Content { arena, index } = &mut *self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let Content { arena, index } = &mut *self.0.write();
         index.set(key, arena, |arena, older| arena.push(key, value, sequence, older));
         (ENTRY_OVERHEAD_BYTES + key.len() + value.map_or(0, Bytes::len)) as u64
     }
@@ -79,7 +78,7 @@ impl Memtable {
     }
 
     fn read(&self) -> RwLockReadGuard<'_, Content> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner)
+        self.0.read()
     }
 }
 

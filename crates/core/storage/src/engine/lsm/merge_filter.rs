@@ -8,10 +8,12 @@ use super::pacing::Pacing;
 use super::relocation::Relocation;
 use crate::Space;
 use lsm_tree::compaction::filter::{CompactionFilter, Context, Factory, ItemAccessor, Verdict};
+use parking_lot::{Mutex, MutexGuard};
 use std::io;
+use std::panic::RefUnwindSafe;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// A merge measures the disk again after it has written this many bytes: far less than [`Space::floor_bytes`].
 const BYTES_PER_SPACE_CHECK: usize = 256 << 10;
@@ -59,7 +61,7 @@ impl MergeControl {
 
     /// What the next merge relocates.
     pub(super) fn relocation(&self) -> MutexGuard<'_, Option<Relocation>> {
-        self.relocation.lock().unwrap_or_else(PoisonError::into_inner)
+        self.relocation.lock()
     }
 }
 
@@ -71,6 +73,9 @@ pub(super) struct MergeFilters {
     /// The engine's directory, if it has blob files.
     pub(super) with_blobs: Option<PathBuf>,
 }
+
+/// The tree asks for this. A merge that panics stops the engine, so nothing uses what it has left.
+impl RefUnwindSafe for MergeFilters {}
 
 impl Factory for MergeFilters {
     fn name(&self) -> &'static str {

@@ -1,10 +1,11 @@
 //! Wrappers that observe the store's use of its disk, and add failures that `SimDisk` lacks.
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use rustix::io::Errno;
 use std::io;
 use std::ops::Range;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use synod_storage::{
     Disk, DiskFile, Engine, EngineError, MemoryEngine, PUNCH_ZEROED_BYTES, SimDisk, Space, View,
     WriteBatch,
@@ -31,13 +32,13 @@ pub(crate) struct ProbedDisk {
 
 impl ProbedDisk {
     fn check_descriptors(&self) -> io::Result<()> {
-        let probe = self.probe.lock().unwrap();
+        let probe = self.probe.lock();
         let is_exhausted = probe.open_files_max.is_some_and(|max| probe.open_files >= max);
         if is_exhausted { Err(Errno::MFILE.into()) } else { Ok(()) }
     }
 
     fn wrap(&self, file: Arc<dyn DiskFile>) -> Arc<dyn DiskFile> {
-        self.probe.lock().unwrap().open_files += 1;
+        self.probe.lock().open_files += 1;
         Arc::new(ProbedFile { file, probe: Arc::clone(&self.probe) })
     }
 }
@@ -87,15 +88,13 @@ struct ProbedFile {
 
 impl Drop for ProbedFile {
     fn drop(&mut self) {
-        if let Ok(mut probe) = self.probe.lock() {
-            probe.open_files -= 1;
-        }
+        self.probe.lock().open_files -= 1;
     }
 }
 
 impl DiskFile for ProbedFile {
     fn read_at(&self, offset: u64, length: usize) -> io::Result<Bytes> {
-        let mut probe = self.probe.lock().unwrap();
+        let mut probe = self.probe.lock();
         probe.read_bytes += length;
         if offset < probe.unreadable.end && probe.unreadable.start < offset + length as u64 {
             return Err(Errno::IO.into());
@@ -104,7 +103,7 @@ impl DiskFile for ProbedFile {
     }
 
     fn write_at(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
-        self.probe.lock().unwrap().written_from.push(bytes.as_ptr().addr());
+        self.probe.lock().written_from.push(bytes.as_ptr().addr());
         self.file.write_at(offset, bytes)
     }
 
@@ -117,7 +116,7 @@ impl DiskFile for ProbedFile {
     }
 
     fn punch(&self, offset: u64, length: u64) -> io::Result<()> {
-        let cannot_punch = self.probe.lock().unwrap().cannot_punch;
+        let cannot_punch = self.probe.lock().cannot_punch;
         self.file.punch(offset, if cannot_punch { length.min(PUNCH_ZEROED_BYTES) } else { length })
     }
 

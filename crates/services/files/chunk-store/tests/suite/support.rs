@@ -1,8 +1,9 @@
 //! Chunks for tests, and a simulated machine with a store.
 
 use crate::probe::{Probe, ProbedDisk, ProbedEngine};
+use parking_lot::{Mutex, MutexGuard};
 use std::ops::Bound::Unbounded;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use synod_chunk_store::{
     Blocks, Chunk, ChunkName, ChunkReader, ChunkStore, IndexEntry, NAME_BYTES, ReadError,
     StoreError, StoreOptions, Usage,
@@ -91,7 +92,7 @@ impl Machine {
     }
 
     pub(crate) fn probe(&self) -> MutexGuard<'_, Probe> {
-        self.probe.lock().unwrap()
+        self.probe.lock()
     }
 
     pub(crate) fn lose_power(&self, policy: CrashPolicy) {

@@ -8,12 +8,13 @@ use super::format::{
 use crate::engine::lsm::damage::Diagnosis;
 use crate::{Disk, EngineError, View};
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, ErrorKind};
 use std::ops::Bound;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use synod_codec::Reader;
 
 /// What the tree knows of a segment. One without live bytes has no record, and is deleted.
@@ -123,7 +124,7 @@ impl Segments {
     }
 
     pub(super) fn ledger(&self) -> MutexGuard<'_, Ledger> {
-        self.ledger.lock().unwrap_or_else(PoisonError::into_inner)
+        self.ledger.lock()
     }
 
     /// Whether the tree has records of extents, segments or holes.
