@@ -5,10 +5,11 @@
 //! A damaged engine is never repaired in place. Its groups are written to a replacement, which takes its place once it has all.
 
 use crate::paths::{ENGINE_DIRECTORY, GROUPS_DIRECTORY};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use synod_catalog::ServiceGroups;
 use synod_consensus::GroupId;
 use synod_pacer::Pacer;
@@ -134,7 +135,7 @@ impl Engines {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     fn directory(&self, owner: Owner) -> EngineDirectory {

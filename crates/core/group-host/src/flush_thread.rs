@@ -13,10 +13,11 @@ use crate::inbox::Inbox;
 use crate::limits::{FLUSH_CHECK_INTERVAL, FLUSH_TOTAL_FACTOR, LARGE_FLUSH_BYTES};
 use crate::shared_status::SharedStatus;
 use crate::stop_signal::StopSignal;
+use parking_lot::{Condvar, Mutex};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use std::sync::Arc;
 use std::thread::{Scope, ScopedJoinHandle};
 use std::time::{Duration, Instant};
 use synod_consensus::{GroupId, StoreId};
@@ -38,23 +39,24 @@ struct SignalState {
 impl FlushSignal {
     /// Wakes the thread, because an engine holds too much in memory.
     pub(crate) fn ask(&self) {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner).asked = true;
+        self.state.lock().asked = true;
         self.changed.notify_all();
     }
 
     /// Stops the thread.
     pub(crate) fn end(&self) {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner).ended = true;
+        self.state.lock().ended = true;
         self.changed.notify_all();
     }
 
     /// Waits until the next check of the engines is due. Returns whether the thread must stop.
     fn wait(&self) -> bool {
-        let state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        let waiting = self
-            .changed
-            .wait_timeout_while(state, FLUSH_CHECK_INTERVAL, |state| !state.asked && !state.ended);
-        let mut state = waiting.unwrap_or_else(PoisonError::into_inner).0;
+        let mut state = self.state.lock();
+        self.changed.wait_while_for(
+            &mut state,
+            |state| !state.asked && !state.ended,
+            FLUSH_CHECK_INTERVAL,
+        );
         state.asked = false;
         state.ended
     }

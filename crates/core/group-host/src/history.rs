@@ -1,7 +1,7 @@
 //! What a state machine keeps so that replicas can be compared at one position of their log.
 
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use synod_consensus::LogIndex;
 use synod_mvcc::Reader;
 use tokio::sync::oneshot;
@@ -36,7 +36,7 @@ struct Kept {
 
 impl History {
     fn lock(&self) -> MutexGuard<'_, Kept> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Forgets the digests of a state that was replaced by this one.

@@ -12,8 +12,8 @@ use crate::departure::{Departure, Leftover};
 use crate::limits::{INBOX_BYTES_MAX, INBOX_MESSAGES_MAX};
 use crate::review::Review;
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant as Monotonic};
 use synod_consensus::{GroupId, Instant, LogIndex, StoreId, WriteId};
 use synod_group::{Awaited, GroupMessage, Input, Proposal, RequestId};
@@ -116,7 +116,7 @@ impl State {
 
 impl Inbox {
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     fn add(&self, change: impl FnOnce(&mut InboxBatch)) {

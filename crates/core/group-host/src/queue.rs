@@ -3,8 +3,8 @@
 //! Pushing never blocks, because the core must not wait for a disk. Instead, producers check
 //! [`Queue::bytes`] and stop above a limit.
 
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// A queue with one consumer.
@@ -41,7 +41,7 @@ impl<T> Default for Queue<T> {
 
 impl<T> Queue<T> {
     fn lock(&self) -> MutexGuard<'_, State<T>> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// Adds an item that counts as `bytes`, until the consumer is done with it and calls
@@ -78,16 +78,11 @@ impl<T> Queue<T> {
             state.sleeps = state.items.is_empty() && !state.closed;
             state.sleeps
         };
-        state = match wait_max {
-            None => self.ready.wait_while(state, waits).unwrap_or_else(PoisonError::into_inner),
-            Some(Duration::ZERO) => state,
-            Some(wait_max) => {
-                self.ready
-                    .wait_timeout_while(state, wait_max, waits)
-                    .unwrap_or_else(PoisonError::into_inner)
-                    .0
-            }
-        };
+        match wait_max {
+            None => self.ready.wait_while(&mut state, waits),
+            Some(Duration::ZERO) => {}
+            Some(wait_max) => _ = self.ready.wait_while_for(&mut state, waits, wait_max),
+        }
         state.sleeps = false;
         if state.closed {
             TakeResult::Closed

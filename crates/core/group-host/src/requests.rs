@@ -8,9 +8,9 @@ use crate::answers::{Answers, Recipient, deliver};
 use crate::failure::{failure_of, transfer_failure_of};
 use crate::timeline::Timeline;
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 use synod_access::{Failure, Refused, Unknown};
 use synod_group::{Outcome, RequestId};
@@ -50,7 +50,7 @@ struct Waiting {
 
 impl Requests {
     fn lock(&self) -> MutexGuard<'_, Waiting> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+        self.waiting.lock()
     }
 
     pub(crate) fn is_disk_stalled(&self) -> bool {

@@ -3,9 +3,10 @@
 use crate::admission::Admission;
 use crate::history::History;
 use crate::readership::Readership;
+use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use synod_catalog::{GroupRecords, Holding, LeftGroup};
 use synod_consensus::{Ballot, GroupId, LogIndex, Membership, StoreId};
 use synod_group::{Backlog, Group, GroupMessage, GroupStatus};
@@ -38,19 +39,27 @@ pub struct CoreStatus {
     pub(crate) first_index: LogIndex,
     /// The highest ballot that this node has promised.
     pub promised: Ballot,
+    /// The term of the last entry of the log.
+    pub last_term: u64,
 }
 
 impl CoreStatus {
     pub(crate) fn of(group: &Group) -> Self {
         let replica = group.replica();
         let (first_index, promised) = (replica.first_index(), replica.promised());
-        Self { group: group.status(), first_index, promised }
+        Self {
+            group: group.status(),
+            first_index,
+            promised,
+            last_term: replica.last_ballot().round,
+        }
     }
 
     fn update(&mut self, group: &Group) {
         group.update_status(&mut self.group);
         self.first_index = group.replica().first_index();
         self.promised = group.replica().promised();
+        self.last_term = group.replica().last_ballot().round;
     }
 }
 
@@ -94,11 +103,11 @@ impl SharedStatus {
     }
 
     fn lock(&self) -> RwLockReadGuard<'_, Groups> {
-        self.groups.read().unwrap_or_else(PoisonError::into_inner)
+        self.groups.read()
     }
 
     fn lock_to_change(&self) -> RwLockWriteGuard<'_, Groups> {
-        self.groups.write().unwrap_or_else(PoisonError::into_inner)
+        self.groups.write()
     }
 
     /// The hosted groups.
@@ -274,7 +283,7 @@ impl SharedGroup {
 
     /// Sets which commands this node proposes to the group.
     pub fn set_admission(&self, admission: Admission) {
-        *self.admission.write().unwrap_or_else(PoisonError::into_inner) = admission;
+        *self.admission.write() = admission;
     }
 
     /// Lets the group take commands up to the size of an entry. Its service bounds them.
@@ -287,16 +296,16 @@ impl SharedGroup {
     }
 
     pub(crate) fn admission(&self) -> Admission {
-        *self.admission.read().unwrap_or_else(PoisonError::into_inner)
+        *self.admission.read()
     }
 
     /// [`Group::backlogs`], as of the last [review](crate::HostHandle::review).
     pub fn backlogs(&self) -> Vec<(StoreId, Backlog)> {
-        self.backlogs.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.backlogs.read().clone()
     }
 
     pub(crate) fn set_backlogs(&self, backlogs: Vec<(StoreId, Backlog)>) {
-        *self.backlogs.write().unwrap_or_else(PoisonError::into_inner) = backlogs;
+        *self.backlogs.write() = backlogs;
     }
 
     /// See [`Group::is_up_to_date`].
@@ -346,7 +355,7 @@ impl SharedGroup {
 
     pub(crate) fn update_status(&self, group: &Group) {
         let leader = group.replica().soft_state().leader;
-        self.status.write().unwrap_or_else(PoisonError::into_inner).update(group);
+        self.status.write().update(group);
         let changed =
             self.leader.send_if_modified(|last| std::mem::replace(last, leader) != leader);
         if changed && leader.is_some() {
@@ -371,7 +380,7 @@ impl SharedGroup {
 
     /// Reads the status under its lock, so `read` must be short.
     pub fn with_status<T>(&self, read: impl FnOnce(&CoreStatus) -> T) -> T {
-        read(&self.status.read().unwrap_or_else(PoisonError::into_inner))
+        read(&self.status.read())
     }
 
     /// Publishes a newer state: the reader first, so that it is never older than the revision.
@@ -384,7 +393,7 @@ impl SharedGroup {
     /// Replaces the reader. Drops the old one after the lock: it may be the last that keeps a large table in
     /// memory, and freeing that takes time.
     pub(crate) fn replace_reader(&self, reader: Reader) {
-        let mut published = self.reader.write().unwrap_or_else(PoisonError::into_inner);
+        let mut published = self.reader.write();
         let old = std::mem::replace(&mut *published, reader);
         drop(published);
         drop(old);
@@ -397,7 +406,7 @@ impl SharedGroup {
 
     /// The published state.
     pub fn reader(&self) -> Reader {
-        self.reader.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.reader.read().clone()
     }
 
     /// The revision of the published state, and every change of it.

@@ -54,7 +54,7 @@ impl SnapshotSource {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::sync::Mutex;
+    use parking_lot::Mutex;
     use synod_consensus::LogIndex;
 
     /// The chunk after `n` bytes has `n + 1`. Remembers the lengths of the chunks that were read.
@@ -68,7 +68,7 @@ mod tests {
 
         fn part(&self, after: Option<&Bytes>, _: usize) -> Result<StatePart, StateError> {
             let bytes = Bytes::from(vec![0; after.map_or(0, Bytes::len) + 1]);
-            self.0.lock().unwrap().push(bytes.len());
+            self.0.lock().push(bytes.len());
             Ok(StatePart { resume_after: Some(bytes.clone()), bytes })
         }
     }
@@ -81,6 +81,6 @@ mod tests {
             assert_eq!(source.chunk(&vec![0; after].into()).unwrap().bytes.len(), after + 1);
             source.read_ahead();
         }
-        assert_eq!(*state.0.lock().unwrap(), [1, 2, 3, 6, 10, 11, 12]);
+        assert_eq!(*state.0.lock(), [1, 2, 3, 6, 10, 11, 12]);
     }
 }

@@ -6,10 +6,11 @@ use crate::{
     BOOTSTRAP_GROUPS, CoreThread, Engines, Host, HostConfig, HostHandle, OpenHost, PeerSender,
 };
 use bytes::Bytes;
+use parking_lot::RwLock;
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock, RwLock};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use synod_access::{CallFuture, Context, DataLimits, Opening};
 use synod_catalog::{first_record, new_log};
@@ -272,7 +273,7 @@ async fn slow_peers_appear_as_network_in_writes_and_reads() {
 async fn requests_that_are_given_up_behind_a_stalled_disk_say_where_they_waited() {
     let cluster = Cluster::start().await;
     let [stalled, other, _] = cluster.handles().collect::<Vec<_>>()[..] else { unreachable!() };
-    let _stall = cluster.faults.first_disk.write().unwrap();
+    let _stall = cluster.faults.first_disk.write();
     until_stuck_in(|stages| stages.log, || put(stalled)).await;
     stages_of(|| put(other)).await;
     // It is confirmed, and has to see an entry that cannot be applied before it is durable.

@@ -1,6 +1,6 @@
 //! How long the host's threads and requests take, for metrics.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use parking_lot::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 use synod_access::StageDurations;
 use synod_metrics::{Durations, Stages, doubling, microseconds};
@@ -67,7 +67,7 @@ impl Timings {
     }
 
     pub(crate) fn log_busy_since(&self) -> MutexGuard<'_, Option<Instant>> {
-        self.log_busy_since.lock().unwrap_or_else(PoisonError::into_inner)
+        self.log_busy_since.lock()
     }
 
     /// For how long the log has been holding back a request of this kind at most.

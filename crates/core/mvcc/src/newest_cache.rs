@@ -6,7 +6,7 @@
 
 use crate::cache::{Cache, Cached};
 use bytes::Bytes;
-use std::sync::{PoisonError, RwLock, RwLockReadGuard};
+use parking_lot::{RwLock, RwLockReadGuard};
 use synod_consensus::LogIndex;
 
 /// The cache. `None` is the value of a key that does not exist.
@@ -63,27 +63,27 @@ impl<V: Cached + Clone> NewestCache<V> {
             return;
         }
         // A panic during an earlier write may have lost entries, but has left no wrong ones.
-        let mut content = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut content = self.0.write();
         content.last_written = written;
         keys.for_each(|(key, value)| content.cache.set(key, Newest { written, value }));
     }
 
     /// Forgets all keys, because an entry has written more than it can name.
     pub(crate) fn clear(&self, written: LogIndex, bytes_max: usize) {
-        let mut content = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut content = self.0.write();
         *content = Content { cache: Cache::new(bytes_max), last_written: written };
     }
 
     /// Caches the value that a reader has found in the state after an entry, unless a later entry may have changed it.
     pub(crate) fn add_read(&self, applied: LogIndex, key: Bytes, value: V) {
-        let mut content = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut content = self.0.write();
         if content.last_written <= applied {
             content.cache.set(key, Newest { written: applied, value: Some(value) });
         }
     }
 
     fn lock(&self) -> RwLockReadGuard<'_, Content<V>> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner)
+        self.0.read()
     }
 }
 

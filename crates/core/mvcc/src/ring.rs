@@ -9,8 +9,9 @@
 
 use crate::read::ZoneMap;
 use crate::{Event, KeyValue, Revision};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 
 /// An event and the key's previous value; `None` if the key did not exist.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -137,7 +138,7 @@ impl EventRing {
     }
 
     fn lock(&self) -> MutexGuard<'_, Kept> {
-        self.kept.lock().expect("no code path panics while it holds this lock")
+        self.kept.lock()
     }
 }
 

@@ -8,7 +8,7 @@ use super::{ApplyThreads, KeeperTask};
 use crate::limits::REQUEST_TIMEOUT_DEFAULT;
 use crate::requests::Waiter;
 use crate::timeline::Timeline;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use parking_lot::{Mutex, MutexGuard};
 use synod_consensus::{GroupId, Instant, LogIndex, Role, SoftState};
 use synod_group::{Evaluate, Input, Proposal, RequestId};
 use synod_mvcc::{Applied, Fatal, Keeper, KeySpace};
@@ -36,7 +36,7 @@ impl SharedKeeper {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     pub(super) fn carry_out(&self, threads: &ApplyThreads, task: KeeperTask) {

@@ -19,8 +19,9 @@ pub(super) use mailboxes::Next;
 use crate::clock::Clock;
 use crate::limits::{APPLY_THREAD_IDLE_TIMEOUT, APPLY_THREADS_IDLE_MIN};
 use mailboxes::Mailboxes;
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use std::collections::VecDeque;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::thread::{self, Scope};
 use synod_consensus::Instant;
 use tracing::warn;
@@ -114,7 +115,7 @@ impl<A: Copy + Ord, C, T> State<A, C, T> {
 
 impl<A: Copy + Ord + Send, C: Send, T: Send> Pool<A, C, T> {
     fn lock(&self) -> Guard<'_, A, C, T> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// Adds a mailbox, whose consumer gets a first turn without tasks.
@@ -151,7 +152,7 @@ impl<A: Copy + Ord + Send, C: Send, T: Send> Pool<A, C, T> {
     pub(super) fn close(&self) {
         let mut state = self.lock();
         state.is_closed = true;
-        state.idle.drain(..).for_each(|idle| idle.wake.notify_one());
+        state.idle.drain(..).for_each(|idle| _ = idle.wake.notify_one());
     }
 
     /// Serves the mailboxes on this thread, and on others with its name, until the pool is closed. Then waits for those, and
@@ -183,7 +184,7 @@ impl<A: Copy + Ord + Send, C: Send, T: Send> Pool<A, C, T> {
             let call = state.call_for_another();
             drop(state);
             match call {
-                Some(Call::Wake(other)) => other.notify_one(),
+                Some(Call::Wake(other)) => _ = other.notify_one(),
                 Some(Call::Start) => self.start_thread(scope, clock, work),
                 None => {}
             }
@@ -216,13 +217,10 @@ impl<A: Copy + Ord + Send, C: Send, T: Send> Pool<A, C, T> {
             clock.until(timer)
         };
         let is_idle = |state: &mut State<A, C, T>| state.place_among_idle(wake).is_some();
-        state = match wait_max {
-            None => wake.wait_while(state, is_idle).unwrap_or_else(PoisonError::into_inner),
-            Some(wait_max) => {
-                let waited = wake.wait_timeout_while(state, wait_max, is_idle);
-                waited.unwrap_or_else(PoisonError::into_inner).0
-            }
-        };
+        match wait_max {
+            None => wake.wait_while(&mut state, is_idle),
+            Some(wait_max) => _ = wake.wait_while_for(&mut state, is_idle, wait_max),
+        }
         let Some(place) = state.place_among_idle(wake) else {
             state.is_one_coming = false;
             return Some(state);

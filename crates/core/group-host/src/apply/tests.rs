@@ -6,7 +6,7 @@ use crate::requests::Waiter;
 use crate::shared_status::{CoreStatus, SharedGroup};
 use crate::timeline::Timeline;
 use bytes::Bytes;
-use std::sync::Mutex;
+use parking_lot::Mutex;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 use synod_catalog::new_log;
@@ -39,7 +39,7 @@ impl Engine for BlockingEngine {
     }
 
     fn write(&self, batch: WriteBatch) -> Result<(), EngineError> {
-        let block = self.block.lock().unwrap().take();
+        let block = self.block.lock().take();
         if let Some((began, released)) = block {
             began.send(()).unwrap();
             assert!(released.recv().is_err());
@@ -154,7 +154,7 @@ impl TestGroup {
     /// Commits a command, and waits until it is being applied. That lasts until the sender is dropped.
     fn commit_and_block(&mut self, command: &Command) -> (Response, Sender<()>) {
         let ((began, beginning), (release, released)) = (channel(), channel());
-        *self.engine.block.lock().unwrap() = Some((began, released));
+        *self.engine.block.lock() = Some((began, released));
         let response = self.commit(command);
         beginning.recv_timeout(TIMEOUT).unwrap();
         (response, release)

@@ -1,7 +1,7 @@
 //! What the log thread sends and reports, and when, on a simulated disk that counts operations.
 
 use super::*;
-use std::sync::Mutex;
+use parking_lot::Mutex;
 use synod_consensus::{
     Ballot, Entry, EntryKind, HardState, LogIndex, LogReadId, Membership, Origin, SnapshotMeta,
     StoreId,
@@ -62,7 +62,7 @@ impl World {
         let (log, _) = open(&disk);
         let durable_when_sent = Arc::new(Mutex::new(Vec::new()));
         let (sent, crashing) = (Arc::clone(&durable_when_sent), disk.clone());
-        let sender = PeerSender::to_test(move |_, _| sent.lock().unwrap().push(durable(&crashing)));
+        let sender = PeerSender::to_test(move |_, _| sent.lock().push(durable(&crashing)));
         let queue = Arc::new(Queue::default());
         let (inbox, stop_signal) = (Arc::new(Inbox::default()), StopSignal::new());
         let (timings, pacer) = (Arc::default(), Pacer::default());
@@ -82,7 +82,7 @@ impl World {
     }
 
     fn sent(&self) -> Vec<u64> {
-        self.durable_when_sent.lock().unwrap().clone()
+        self.durable_when_sent.lock().clone()
     }
 }
 
@@ -143,7 +143,7 @@ fn after_a_failed_sync_nothing_is_said_and_the_node_stops_with_the_reason() {
     world.thread.run();
     let batch = inbox.take_now();
     assert!(batch.log_failed && batch.persisted.is_empty());
-    assert_eq!(*sent.lock().unwrap(), [0u64; 0]);
+    assert_eq!(*sent.lock(), [0u64; 0]);
     assert!(matches!(stop_signal.reason(), Some(StopReason::Disk(_))));
 }
 
@@ -226,7 +226,7 @@ fn small_writes_are_synced_first_and_wait_for_one_turn_of_large_ones_at_most() {
     let (recorded, disk) = (Arc::clone(&sent), world.disk.clone());
     world.thread.sender = PeerSender::to_test(move |_, outgoing| {
         let GroupMessage::SnapshotGone { session } = outgoing.message else { unreachable!() };
-        recorded.lock().unwrap().push((session, disk.operations()));
+        recorded.lock().push((session, disk.operations()));
     });
     let (mut turns, mut last_bulk) = (Turns::default(), GroupId::META);
     for tasks in [vec![large(2, 1), large(3, 1), write(1, true, true)], vec![write(2, true, true)]]
@@ -238,7 +238,7 @@ fn small_writes_are_synced_first_and_wait_for_one_turn_of_large_ones_at_most() {
         }
         world.thread.round(&mut turns, &mut last_bulk, &mut world.unsynced).unwrap();
     }
-    let (order, operations): (Vec<_>, Vec<_>) = sent.lock().unwrap().iter().copied().unzip();
+    let (order, operations): (Vec<_>, Vec<_>) = sent.lock().iter().copied().unzip();
     assert_eq!(order, [1, 21, 2, 31]);
     assert!(operations.is_sorted_by(|one, next| one < next), "each has a sync of its own");
 }

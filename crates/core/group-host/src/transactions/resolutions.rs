@@ -7,8 +7,8 @@
 //!   cluster, or abandoned within the last lease.
 
 use super::{Transactions, resolved};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use synod_access::Failure;
 use synod_consensus::GroupId;
 use synod_mvcc::TransactionId;
@@ -25,7 +25,7 @@ pub(super) struct IntentResolutions {
 
 impl IntentResolutions {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<(GroupId, TransactionId), Waiting>> {
-        self.running.lock().unwrap_or_else(PoisonError::into_inner)
+        self.running.lock()
     }
 }
 

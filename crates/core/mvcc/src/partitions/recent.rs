@@ -1,8 +1,8 @@
 //! Which partitions the newest entries have changed, so that only their consumers are woken.
 
 use super::PartitionChanges;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::VecDeque;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use synod_consensus::LogIndex;
 use synod_partitions::PartitionId;
 
@@ -24,7 +24,7 @@ impl RecentChanges {
     }
 
     fn lock(&self) -> MutexGuard<'_, Ring> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     pub(crate) fn push(&self, index: LogIndex, changes: &PartitionChanges) {

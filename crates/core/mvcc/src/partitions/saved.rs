@@ -1,14 +1,16 @@
 //! The batches that a backup has, and what it must know of their records. Keys here have no prefix.
 
 use super::codec::{read_number, write_number};
-use super::layout::{decode_partition, is_batch, read_partitions, split_batch, split_partition};
-use crate::Fatal;
+use super::layout::{
+    decode_partition, is_batch, partition_record, read_partitions, split_batch, split_partition,
+};
 use crate::layout::{Kind, Layout, PREFIX_BYTES};
+use crate::{Fatal, RecordChange};
 use bytes::Bytes;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use synod_codec::{DecodeError, Reader, Writer};
-use synod_partitions::{PartitionId, TopicId};
+use synod_partitions::{Partition, PartitionId, TopicId};
 use synod_storage::{KeyBounds, View};
 
 /// Ranges of offsets whose appended batches a backup has: the end of each, by its partition and start.
@@ -64,13 +66,39 @@ impl SavedBatches {
             .is_some_and(|(kind, rest)| kinds.contains(kind) && rest.starts_with(&topic.0))
     }
 
-    /// The batches of a state that it lacks, ascending.
+    /// What a backup without the messages of some topics has of a change; `None` if nothing. Each of their partitions keeps only its
+    /// end, so that no offset is used twice.
+    pub(crate) fn without_messages(
+        (key, value): RecordChange,
+        skipped: &BTreeSet<TopicId>,
+    ) -> Result<Option<RecordChange>, Fatal> {
+        let is_skipped = skipped.iter().any(|topic| Self::is_of_topic(&key, *topic));
+        if !is_skipped || key[0] == Kind::DroppedTopic as u8 {
+            return Ok(Some((key, value)));
+        }
+        if !key.starts_with(Self::PARTITIONS) {
+            return Ok(None);
+        }
+        let emptied = |record| {
+            let Partition { end, appended_bytes, newest_arrival_ms, .. } =
+                decode_partition(record)?;
+            let empty =
+                Partition { start: end, end, appended_bytes, newest_arrival_ms, ..Partition::NEW };
+            Ok::<_, Fatal>(partition_record(&empty))
+        };
+        Ok(Some((key, value.map(emptied).transpose()?)))
+    }
+
+    /// The batches of a state that it lacks, ascending, without those of `skipped` topics.
     pub(crate) fn lacking(
         &self,
         view: &dyn View,
         layout: &Layout,
+        skipped: &BTreeSet<TopicId>,
     ) -> Result<Vec<KeyBounds>, Fatal> {
-        let gaps = read_partitions(view, layout)?.into_iter().flat_map(|(id, partition)| {
+        let mut partitions = read_partitions(view, layout)?;
+        partitions.retain(|(id, _)| !skipped.contains(&id.topic));
+        let gaps = partitions.into_iter().flat_map(|(id, partition)| {
             let gaps = self.gaps(id, partition.dirty_start()..partition.end);
             gaps.into_iter().map(move |gap| layout.batches(id, gap))
         });

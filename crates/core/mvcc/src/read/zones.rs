@@ -7,9 +7,9 @@ use super::{Cursor, Reader};
 use crate::layout::EventRecord;
 use crate::{Fatal, KeyRange};
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
 use std::ops::Bound;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// The events of one zone. Reading them takes about a millisecond.
 pub(super) const ZONE_EVENTS: u32 = 1024;
@@ -58,7 +58,7 @@ impl Zone {
 
 impl ZoneMap {
     fn lock(&self) -> MutexGuard<'_, Zones> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     fn insert(&self, start: Cursor, zone: Zone) {

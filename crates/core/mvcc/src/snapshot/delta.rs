@@ -13,8 +13,10 @@ use crate::layout::{EventRecord, Kind, Layout, PREFIX_BYTES};
 use crate::partitions::SavedBatches;
 use crate::{Fatal, Reader, Revision};
 use bytes::Bytes;
+use std::collections::BTreeSet;
 use std::ops::Bound;
 use synod_consensus::LogIndex;
+use synod_partitions::TopicId;
 use synod_storage::KeyBounds;
 
 /// The memory for sorting the keys of new versions. More of them are sent in several ascending runs.
@@ -34,6 +36,8 @@ pub struct DeltaRequest {
     pub batches: SavedBatches,
     /// Whether it wants the inventory of the whole state, too.
     pub takes_inventory: bool,
+    /// The topics whose messages it leaves out, also from the inventory. If they change, it must ask for all records.
+    pub skipped_topics: BTreeSet<TopicId>,
 }
 
 /// A part of a state whose changes are found in one way.
@@ -68,6 +72,7 @@ pub enum DeltaPiece {
 /// Collects changes into pieces.
 struct Sender<'a, E> {
     state: &'a Reader,
+    skipped_topics: &'a BTreeSet<TopicId>,
     send: &'a mut dyn FnMut(DeltaPiece) -> Result<(), E>,
     changes: Vec<RecordChange>,
     bytes: usize,
@@ -84,7 +89,9 @@ impl Reader {
         send: &mut dyn FnMut(DeltaPiece) -> Result<(), E>,
     ) -> Result<(), E> {
         assert!(self.check_all_shown().is_ok(), "only who may read everything may export it");
-        let mut sender = Sender { state: self, send, changes: Vec::new(), bytes: 0 };
+        let skipped_topics = &request.skipped_topics;
+        let mut sender =
+            Sender { state: self, skipped_topics, send, changes: Vec::new(), bytes: 0 };
         sender.records(request.applied.filter(|it| *it <= self.applied()))?;
         match request.revision.filter(|it| self.has_history_after(*it)) {
             Some(revision) => sender.history_after(revision)?,
@@ -95,12 +102,14 @@ impl Reader {
             }
         }
         sender.begin(Section::Batches, false)?;
-        for batches in request.batches.lacking(self.view(), self.layout())? {
+        for batches in request.batches.lacking(self.view(), self.layout(), skipped_topics)? {
             sender.scan(batches)?;
         }
         sender.flush()?;
         if request.takes_inventory {
-            self.take_inventory(&mut |part| (sender.send)(DeltaPiece::Inventory(part)))?;
+            self.take_inventory(skipped_topics, &mut |part| {
+                (sender.send)(DeltaPiece::Inventory(part))
+            })?;
         }
         (sender.send)(DeltaPiece::End(SnapshotState::of(*self.state())))
     }
@@ -198,8 +207,10 @@ impl<E: From<Fatal>> Sender<'_, E> {
     }
 
     fn add(&mut self, key: &Bytes, value: Option<Bytes>) -> Result<(), E> {
+        // Skipped records count, too, so that the receiver sees progress.
         self.bytes += key.len() + value.as_ref().map_or(0, Bytes::len);
-        self.changes.push((key.slice(PREFIX_BYTES..), value));
+        let change = (key.slice(PREFIX_BYTES..), value);
+        self.changes.extend(SavedBatches::without_messages(change, self.skipped_topics)?);
         if self.bytes >= CHUNK_BYTES_MAX { self.flush() } else { Ok(()) }
     }
 

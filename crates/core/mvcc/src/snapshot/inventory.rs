@@ -5,7 +5,8 @@
 
 use super::CHUNK_BYTES_MAX;
 use crate::{Fatal, KeyRange, Range, ReadError, Reader};
-use synod_partitions::PartitionId;
+use std::collections::BTreeSet;
+use synod_partitions::{PartitionId, TopicId};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// The number of some records, and their digest.
@@ -38,7 +39,7 @@ impl Reader {
     /// The state cannot be read.
     pub fn inventory(&self) -> Result<Inventory, Fatal> {
         let mut whole = Inventory::default();
-        self.take_inventory(&mut |part| {
+        self.take_inventory(&BTreeSet::new(), &mut |part| {
             whole.merge(part);
             Ok::<_, Fatal>(())
         })?;
@@ -48,10 +49,12 @@ impl Reader {
     /// Passes on the inventory in parts, so that a receiver sees progress.
     pub(super) fn take_inventory<E: From<Fatal>>(
         &self,
+        skipped_topics: &BTreeSet<TopicId>,
         send: &mut dyn FnMut(Inventory) -> Result<(), E>,
     ) -> Result<(), E> {
         self.take_inventory_of_keys(send)?;
-        for (id, partition) in self.partitions()? {
+        let partitions = self.partitions()?.into_iter();
+        for (id, partition) in partitions.filter(|(id, _)| !skipped_topics.contains(&id.topic)) {
             let mut next = partition.start;
             while let Some((part, end)) = self.inventory_of_batches(id, next..partition.end)? {
                 send(part)?;

@@ -5,8 +5,8 @@
 
 use crate::layout::{Kind, PREFIX_BYTES};
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use synod_consensus::LogIndex;
 use synod_storage::WriteBatch;
 
@@ -69,6 +69,6 @@ impl Journal {
     }
 
     fn lock(&self) -> MutexGuard<'_, Content> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }

@@ -7,10 +7,11 @@
 use super::child_names::ChildNames;
 use crate::{LeaseId, Revision, TreeAnswer};
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::ops::RangeInclusive;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use synod_znodes::{Happened, Occurrence, Readers, Znode};
 
 /// How much memory changes may take. Clients get them as soon as they are applied, so
@@ -152,7 +153,7 @@ impl TreeClients {
     }
 
     fn lock(&self) -> MutexGuard<'_, Known> {
-        self.0.lock().expect("no code path panics while it holds this lock")
+        self.0.lock()
     }
 
     /// All sessions of the cluster.

@@ -7,6 +7,7 @@ use crate::{Inventory, Revision, SnapshotState};
 use bytes::Bytes;
 use synod_codec::{DecodeError, Reader, Writer, checksum};
 use synod_consensus::LogIndex;
+use synod_partitions::TopicId;
 
 const CHANGES: u8 = 4;
 const END: u8 = 5;
@@ -19,8 +20,11 @@ impl DeltaRequest {
         let mut out = Writer::new();
         out.signed(self.revision.map_or(0, |it| it.0)).varint(self.applied.map_or(0, |it| it.0));
         self.batches.write(&mut out);
-        if self.takes_inventory {
-            out.bool(true);
+        if self.takes_inventory || !self.skipped_topics.is_empty() {
+            out.bool(self.takes_inventory);
+        }
+        for topic in &self.skipped_topics {
+            out.raw(&topic.0);
         }
         out.into_bytes()
     }
@@ -33,6 +37,10 @@ impl DeltaRequest {
             applied: Some(LogIndex(input.varint()?)).filter(|it| it.0 > 0),
             batches: SavedBatches::read(&mut input)?,
             takes_inventory: input.remaining() > 0 && input.bool()?,
+            skipped_topics: match input.rest().as_chunks() {
+                (ids, []) => ids.iter().copied().map(TopicId).collect(),
+                _ => return Err(DecodeError::Truncated),
+            },
         })
     }
 }

@@ -1,10 +1,11 @@
 //! An engine that records the requests it gets, by the kind of their keys.
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use std::fmt;
 use std::ops::Bound;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
 use synod_storage::{
     Direction, Engine, EngineError, KeyBounds, MemoryEngine, ScanWithRemoved, View, WriteBatch,
 };
@@ -26,7 +27,7 @@ impl fmt::Debug for Recorder {
 impl Recorder {
     /// What was asked since the last time.
     pub fn take(&self) -> String {
-        std::mem::take(&mut *self.calls.lock().unwrap()).join(", ")
+        std::mem::take(&mut *self.calls.lock()).join(", ")
     }
 
     /// The number of keys that scans stepped over since the last time. Removed keys count until the next flush.
@@ -35,7 +36,7 @@ impl Recorder {
     }
 
     fn note(&self, call: String) {
-        self.calls.lock().unwrap().push(call);
+        self.calls.lock().push(call);
     }
 }
 
