@@ -72,8 +72,8 @@ impl Plan {
         check_lifetime(request.id_lifetime_seconds)?;
         if !request.id.is_empty() || (request.id_lifetime_seconds != 0 && !plan.has_run_record()) {
             let hash = hash.finish();
-            let hex = hash.as_ref()[..HASH_BYTES].iter().map(|byte| format!("{byte:02x}"));
-            plan.id = Some(id_of(&request.id, Some(hex.collect()))?);
+            let digits = hex::encode(&hash.as_ref()[..HASH_BYTES]);
+            plan.id = Some(id_of(&request.id, Some(digits))?);
             plan.key_space("");
         }
         plan.protocol = plan.protocol_of(request.protocol)?;

@@ -16,9 +16,10 @@ use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
+use parking_lot::Mutex;
 use std::convert::Infallible;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use synod_workload::{Arrivals, Random, Spacing};
 use tokio::net::{TcpListener, TcpStream};
@@ -67,7 +68,7 @@ async fn serve(listener: TcpListener, mean: Duration, seed: u64) {
             async move {
                 if !mean.is_zero() {
                     let _worker = free.acquire().await.unwrap();
-                    let drawn = -(1.0 - random.lock().unwrap().unit()).ln();
+                    let drawn = -(1.0 - random.lock().unit()).ln();
                     sleep(mean.mul_f64(drawn)).await;
                 }
                 Ok::<_, Infallible>(Response::new(Full::new(Bytes::from_static(&[b'x'; 100]))))
@@ -125,7 +126,7 @@ fn print_figures(all: &[Outcome], seconds: u32) {
 /// Sends a request. Returns whether there was a good answer in time.
 async fn ask_once(address: SocketAddr, connections: Connections, deadline: Instant) -> bool {
     let asking = async {
-        let idle = connections.lock().unwrap().pop();
+        let idle = connections.lock().pop();
         let mut sender = match idle {
             Some(sender) => sender,
             None => connect(address).await?,
@@ -135,7 +136,7 @@ async fn ask_once(address: SocketAddr, connections: Connections, deadline: Insta
         let response = sender.send_request(request).await.ok()?;
         let is_good = response.status().is_success();
         response.into_body().collect().await.ok()?;
-        connections.lock().unwrap().push(sender);
+        connections.lock().push(sender);
         is_good.then_some(())
     };
     matches!(timeout_at(deadline, asking).await, Ok(Some(())))

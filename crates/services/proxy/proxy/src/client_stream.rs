@@ -4,11 +4,12 @@
 //! clients alike, so the proxy makes it keep them, and decides itself.
 
 use crate::limits::{LINGER_MAX, LINGER_PAUSE_MAX, PROBE_INTERVAL, READ_AHEAD_BYTES_MAX};
+use parking_lot::{Mutex, MutexGuard};
 use rustix::net::sockopt::set_socket_linger;
 use std::future::{pending, poll_fn};
 use std::io::{self, IoSlice};
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 use synod_tls::Stream;
@@ -49,7 +50,7 @@ impl ClientStream {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Whether `hyper` has written all that it had.

@@ -19,9 +19,10 @@ use http_body::Body;
 use hyper::body::Incoming;
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
+use parking_lot::Mutex;
 use std::io;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use tokio::io::copy_bidirectional;
 use tokio::task::JoinHandle;
 
@@ -43,12 +44,12 @@ pub(crate) struct Tunnel(Arc<Mutex<Option<JoinHandle<()>>>>);
 
 impl Tunnel {
     fn set(&self, task: JoinHandle<()>) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(task);
+        *self.0.lock() = Some(task);
     }
 
     /// Waits until it is not used any more.
     pub(crate) async fn ended(&self) {
-        let task = self.0.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let task = self.0.lock().take();
         if let Some(task) = task {
             // It ends when the client or the server does.
             let _ = task.await;

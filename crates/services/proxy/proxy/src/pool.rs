@@ -2,8 +2,9 @@
 
 use crate::limits::{IDLE_CONNECTIONS_MAX, IDLE_TIMEOUT};
 use crate::sender::Sender;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// The unused connections to one server, each with the time since when.
@@ -15,7 +16,7 @@ pub(crate) struct Pool(Arc<Mutex<BTreeMap<u64, Idle>>>);
 
 impl Pool {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<u64, Idle>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Takes the connection that was used last, so that others can expire. If it was idle for longer than `idle_max`, it is closed: the

@@ -7,10 +7,11 @@ use crate::limits::{ATTEMPTS_MAX, SERVERS_TRIED_MAX, SUCCESS_AFTER};
 use crate::members::Probe;
 use crate::upload::Sent;
 use crate::{Settings, Target};
+use parking_lot::{Mutex, MutexGuard};
 use rustix::io::Errno;
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use synod_balance::{Admission, Balancer, Budget, Health, Patience, Server};
 use synod_tls::ServerTls;
@@ -118,7 +119,7 @@ impl Service {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     pub(crate) fn set_servers(&self, targets: &[Target]) {

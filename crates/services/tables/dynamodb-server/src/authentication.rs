@@ -12,7 +12,7 @@ use synod_auth::Denied;
 use synod_contract::files::REGION;
 use synod_frontend::{Frontend, Peer};
 use synod_sigv4::{
-    CLOCK_SKEW_SECONDS_MAX, Claim, HeaderFault, hex, parse_time, signing_key, string_to_sign,
+    CLOCK_SKEW_SECONDS_MAX, Claim, HeaderFault, parse_time, signing_key, string_to_sign,
 };
 
 const INVALID: &str = "InvalidSignatureException";
@@ -47,7 +47,7 @@ pub(crate) async fn authenticate(
         let Ok(headers) = claim.canonical_headers(&parts.headers) else { return false };
         let (start, hash) = (
             format!("POST\n{}\n{}", parts.uri.path(), parts.uri.query().unwrap_or_default()),
-            hex(digest(&SHA256, body).as_ref()),
+            hex::encode(digest(&SHA256, body).as_ref()),
         );
         let request =
             [start.as_bytes(), &headers, claim.signed_headers.as_bytes(), hash.as_bytes()]

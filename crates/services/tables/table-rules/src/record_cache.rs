@@ -6,8 +6,9 @@ use crate::limits::CACHED_RECORD_BYTES_MAX;
 use crate::table::Ownership;
 use crate::{Entry, Result};
 use bytes::Bytes;
+use parking_lot::RwLock;
 use std::collections::BTreeMap;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 use synod_items::codec::Field;
 
 /// The decoded records of one node.
@@ -37,7 +38,7 @@ impl<T> Default for Decoded<T> {
 impl<T: Field> Decoded<T> {
     /// What [`Field::decode`] returns for these bytes.
     pub(crate) fn decode(&self, stored: &[u8]) -> Result<Arc<T>> {
-        let records = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        let records = self.0.read();
         if let Some(record) = records.by_stored.get(stored) {
             return Ok(Arc::clone(record));
         }
@@ -46,7 +47,7 @@ impl<T: Field> Decoded<T> {
         // A slice would keep a whole response or log entry in memory.
         let stored = Bytes::copy_from_slice(stored);
         let record = Arc::new(T::decode(stored.clone())?);
-        let mut records = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut records = self.0.write();
         if records.stored_bytes + stored.len() > CACHED_RECORD_BYTES_MAX {
             // This is also what removes the former versions of records.
             records.by_stored.clear();

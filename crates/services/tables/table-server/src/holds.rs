@@ -1,10 +1,10 @@
 //! Keeps a host from compacting the revisions that snapshots read.
 
 use crate::limits::HOLD_LEASE;
-use crate::node::lock;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::future::ready;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use synod_access::{CallFuture, Failure, HistoryReader, Refused};
 use synod_consensus::GroupId;
 use synod_mvcc::Revision;
@@ -17,7 +17,7 @@ pub(crate) struct Holds(Mutex<BTreeMap<(GroupId, Revision), Instant>>);
 impl Holds {
     /// Keeps a revision readable for [`HOLD_LEASE`] from now.
     pub(crate) fn hold(&self, group: GroupId, revision: Revision) {
-        let mut holds = lock(&self.0);
+        let mut holds = self.0.lock();
         let now = Instant::now();
         holds.retain(|_, until| now < *until);
         holds.insert((group, revision), now + HOLD_LEASE);
@@ -25,7 +25,7 @@ impl Holds {
 
     fn has_hold_before(&self, group: GroupId, revision: Revision) -> bool {
         let now = Instant::now();
-        lock(&self.0).iter().any(|(&(held_group, held_revision), &until)| {
+        self.0.lock().iter().any(|(&(held_group, held_revision), &until)| {
             held_group == group && held_revision < revision && now < until
         })
     }

@@ -1,8 +1,7 @@
 //! The metrics of tables. They name no table, because users may see only their own.
 
 use crate::Tables;
-use crate::node::lock;
-use std::sync::Mutex;
+use parking_lot::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use synod_metrics::Text;
 use synod_service::Leader;
@@ -27,7 +26,7 @@ impl Counters {
     }
 
     pub(crate) fn set_size(&self, size: Size) {
-        *lock(&self.size) = size;
+        *self.size.lock() = size;
     }
 }
 
@@ -58,7 +57,7 @@ impl Tables {
     fn write_cluster_metrics(&self, text: &mut Text) {
         let Ok(entries) = self.as_node().entries() else { return };
         let busy = entries.iter().filter(|entry| entry.table.is_busy()).count();
-        let size = *lock(&self.node.shared.counters.size);
+        let size = *self.node.shared.counters.size.lock();
         text.single("synod_tables", "gauge", "Tables of the cluster.", entries.len() as u64);
         text.single(
             "synod_tables_busy",

@@ -9,7 +9,7 @@ use crate::workers::Queues;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 use synod_access::{
     Access, AccessControl, Calls, Context, Environment, Failure, GroupFinder, HistoryReader, Peers,
@@ -57,10 +57,6 @@ pub(crate) struct Shared {
     /// One permit for each thread that reads ranges.
     readers: Semaphore,
     started: Instant,
-}
-
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// The error of a failed write. It keeps "certainly not done" and "unknown" apart.

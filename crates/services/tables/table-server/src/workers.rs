@@ -3,13 +3,14 @@
 //! A node has a queue for each group that it leads, and one for each set of groups of which it leads the first.
 
 use crate::limits::{BATCHES_ACROSS_MAX, BATCHES_MAX, RESOLVE_GRACE, TURN_TIMEOUT};
-use crate::node::{Node, lock, unavailable};
+use crate::node::{Node, unavailable};
 use crate::queue::{Queue, Turn, Write};
 use bytes::Bytes;
 use futures::FutureExt;
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::AssertUnwindSafe;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use synod_consensus::GroupId;
 use synod_mvcc::TransactionId;
 use synod_table_rules::{Cluster, Error, Result, Routed, Turns, Written, commit_batch};
@@ -29,7 +30,7 @@ pub(crate) struct Queues {
 impl Queues {
     fn with<T>(&self, groups: &[GroupId], change: impl FnOnce(&mut Queue) -> T) -> T {
         let is_across = groups.len() > 1;
-        let mut queues = lock(&self.by_groups);
+        let mut queues = self.by_groups.lock();
         if !queues.contains_key(groups) {
             let workers_max = if is_across { BATCHES_ACROSS_MAX } else { BATCHES_MAX };
             queues.insert(groups.to_vec(), Queue::new(workers_max));
@@ -102,18 +103,18 @@ impl Node {
     ) -> oneshot::Receiver<Result<()>> {
         let (begun, receiver) = oneshot::channel();
         let (release, released) = oneshot::channel();
-        lock(&self.shared.queues.turns).insert((group, id), release);
+        self.shared.queues.turns.lock().insert((group, id), release);
         let node = self.clone();
         tokio::spawn(async move {
             node.hold_turn(group, items.into(), begun, released).await;
-            lock(&node.shared.queues.turns).remove(&(group, id));
+            node.shared.queues.turns.lock().remove(&(group, id));
         });
         receiver
     }
 
     /// Completes once the turn has ended, or at once if it has expired.
     pub(crate) async fn release_turn(&self, group: GroupId, id: u64) {
-        let release = lock(&self.shared.queues.turns).remove(&(group, id));
+        let release = self.shared.queues.turns.lock().remove(&(group, id));
         let (ending, ended) = oneshot::channel();
         if release.is_some_and(|release| release.send(ending).is_ok()) {
             _ = ended.await;

@@ -14,12 +14,12 @@ use crate::traffic::{Exchange, Traffic};
 use crate::watches::{ConnectionId, Watch, WatchTable};
 use crate::wire::{Event, EventKind, Field, Operation, Text, response};
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 use std::cell::{RefCell, RefMut};
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::ops::DerefMut;
 use std::sync::Arc;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use synod_consensus::Instant;
 use synod_mvcc::{LeaseId, OmittedDeletions, Reader, Renewals, Revision, TreeChange};
 use synod_znodes::Identity;
@@ -94,7 +94,7 @@ impl<O: Outlet> SharedHub for Mutex<Hub<O>> {
         O: 'a;
 
     fn lock(&self) -> MutexGuard<'_, Hub<O>> {
-        self.lock().unwrap_or_else(PoisonError::into_inner)
+        self.lock()
     }
 }
 

@@ -4,10 +4,11 @@ use crate::connection::Peer;
 use crate::meter::{ANSWER_BYTES_ACCEPTED, Meter};
 use crate::user::{Login, User};
 use bytes::{Bytes, BytesMut};
+use parking_lot::{Mutex, MutexGuard};
 use std::io;
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use synod_access::{Access, AuditedRequest, LIMIT_REACHED, MemberProblem};
 use synod_frontend::usage::{Backlog, Lag, Unit, Usage, client_name};
@@ -104,7 +105,7 @@ impl Line {
     }
 
     fn user(&self) -> MutexGuard<'_, User> {
-        self.0.user.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.user.lock()
     }
 
     /// The client has tried to log in.
@@ -196,11 +197,11 @@ impl Line {
 
 impl Shared {
     fn waiting(&self) -> MutexGuard<'_, Reservation> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+        self.waiting.lock()
     }
 
     fn client(&self) -> String {
-        let user = self.user.lock().unwrap_or_else(PoisonError::into_inner);
+        let user = self.user.lock();
         client_name(Some(self.address), user.access.user())
     }
 }
@@ -277,7 +278,7 @@ impl Outlet for Line {
     /// ZooKeeper's protocol has no error for a watch that cannot be kept.
     fn watching(&self, paths: usize, bytes: usize) {
         self.0.meter.set_watches(paths);
-        let mut reservation = self.0.watches.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut reservation = self.0.watches.lock();
         if !reservation.try_keep(bytes) {
             let text = format!(
                 "It has no memory for the watches of {paths} znodes, and has closed their client's connection."

@@ -1,7 +1,8 @@
 //! Counts the requests of a connection for the node's metrics and its accounting.
 
+use parking_lot::{Mutex, MutexGuard};
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use synod_access::Access;
 use synod_frontend::accounting::{
@@ -83,12 +84,12 @@ impl Meter {
 
     /// The wait of the requests that end next. A retry adds to it.
     pub(crate) fn wait(&self) -> MutexGuard<'_, Option<Wait>> {
-        self.wait.lock().unwrap_or_else(PoisonError::into_inner)
+        self.wait.lock()
     }
 
     /// See [`synod_zookeeper_rules::Outlet::watching`].
     pub(crate) fn set_watches(&self, paths: usize) {
-        self.watches.lock().unwrap_or_else(PoisonError::into_inner).set(paths as u64);
+        self.watches.lock().set(paths as u64);
     }
 
     /// The throttle for the client; `None` if it has no limits.

@@ -2,7 +2,7 @@
 
 use crate::line::Line;
 use crate::meter::Counters;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use parking_lot::{Mutex, MutexGuard};
 use std::time::Duration;
 use synod_access::{Access, AccessControl, Context, Failure, Refused, Unknown};
 use synod_consensus::Instant;
@@ -71,7 +71,7 @@ impl Node {
     /// Looks whether there is a leader, and returns whether clients are served.
     pub(crate) fn is_serving(&self) -> bool {
         let (leadership, now) = (self.access.leadership(), self.now());
-        let mut term = self.term.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut term = self.term.lock();
         if term.0 < leadership.term {
             *term = (leadership.term, now);
         }
@@ -80,7 +80,7 @@ impl Node {
     }
 
     pub(crate) fn term_uptime(&self) -> Duration {
-        self.now().since(self.term.lock().unwrap_or_else(PoisonError::into_inner).1)
+        self.now().since(self.term.lock().1)
     }
 
     pub(crate) fn hub(&self) -> MutexGuard<'_, Hub<Line>> {
