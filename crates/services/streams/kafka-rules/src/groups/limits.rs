@@ -29,11 +29,11 @@ pub(super) const MEMORY_BYTES_MAX: usize = 256 << 20;
 pub(super) const SETTINGS_MAX: u64 = 20_000;
 
 /// The size of a compiled pattern: some thousand characters of text.
-pub(super) const PATTERN_STATES_MAX: usize = 16_384;
+pub(super) const PATTERN_BYTES_MAX: usize = 1 << 20;
 
-/// The work of one search for a pattern's topics, which holds up the searches of other consumers. A pattern that follows ten
-/// states at a time takes an eighth of it for 30,000 names of 40 characters.
-pub(super) const PATTERN_STEPS_MAX: u64 = 100_000_000;
+/// The states of one search for a pattern's topics, which holds up the searches of other consumers. A pattern that lists topics
+/// needs one state, of up to about 600 bytes, for each of its characters.
+pub(super) const PATTERN_CACHE_BYTES_MAX: usize = 8 << 20;
 
 /// The size at which a commit of many offsets continues in another command, well below that of a log entry.
 pub(super) const COMMAND_BYTES_MAX: usize = 1 << 20;

@@ -1,31 +1,21 @@
-//! The regular expressions to which consumers subscribe: RE2's syntax, for the names of topics, which are ASCII.
+//! The regular expressions to which consumers subscribe, in RE2's syntax.
 //!
-//! A pattern becomes an automaton whose states are all followed at once (Thompson, 1968), so no pattern takes exponential time.
-//! The crate `regex` cannot stop after a number of steps, and lacks `\Q…\E`, which Java's `Pattern.quote` writes.
+//! A lazy DFA reads each name once. It does all further work when it adds a state, so the size of its cache limits a search.
 
 mod syntax;
 
-use super::limits::{PATTERN_STATES_MAX, PATTERN_STEPS_MAX};
+use super::limits::{PATTERN_BYTES_MAX, PATTERN_CACHE_BYTES_MAX};
 use crate::Error;
+use regex_automata::hybrid::dfa::DFA;
+use regex_automata::nfa::thompson::{self, NFA, WhichCaptures};
+use regex_automata::{Anchored, Input, MatchKind};
+use regex_syntax::ParserBuilder;
 use std::collections::BTreeSet;
 use synod_kafka_wire::ErrorCode;
-use syntax::{Anchor, Characters, Expression};
-
-/// A state of the automaton, with the numbers of those that follow it.
-#[derive(Clone, Copy, Debug)]
-enum State {
-    Accept,
-    Consume(Characters, usize),
-    Require(Anchor, usize),
-    Split(usize, usize),
-}
 
 /// A regular expression that a topic's whole name must match.
 #[derive(Debug)]
-pub struct Pattern {
-    states: Vec<State>,
-    start: usize,
-}
+pub struct Pattern(DFA);
 
 fn invalid(reason: &str) -> Error {
     let text = format!("the pattern of the subscription is not valid in RE2's syntax: {reason}");
@@ -43,99 +33,48 @@ impl Pattern {
     /// # Errors
     /// It is invalid or too large.
     pub fn new(text: &str) -> Result<Self, Error> {
-        let expression = syntax::parse(text).map_err(invalid)?;
-        if expression.size() > PATTERN_STATES_MAX {
-            return Err(too_complex());
-        }
-        let mut pattern = Self { states: vec![State::Accept], start: 0 };
-        pattern.start = pattern.compile(&expression, 0);
-        Ok(pattern)
-    }
-
-    fn add(&mut self, state: State) -> usize {
-        self.states.push(state);
-        self.states.len() - 1
-    }
-
-    /// Adds states that match `expression` and continue at `next`. Returns the first.
-    fn compile(&mut self, expression: &Expression, next: usize) -> usize {
-        match expression {
-            Expression::Characters(characters) => self.add(State::Consume(*characters, next)),
-            Expression::Anchor(anchor) => self.add(State::Require(*anchor, next)),
-            Expression::Sequence(parts) => {
-                parts.iter().rev().fold(next, |next, part| self.compile(part, next))
-            }
-            Expression::Choice(options) => {
-                let starts: Vec<_> = options.iter().map(|it| self.compile(it, next)).collect();
-                let joined = starts.into_iter().reduce(|one, two| self.add(State::Split(one, two)));
-                joined.unwrap_or(next)
-            }
-            Expression::Repeat { body, least, most } => {
-                let rest = match most {
-                    Some(most) => (*least..*most).fold(next, |rest, _| self.optional(body, rest)),
-                    None => self.any_number(body, next),
-                };
-                (0..*least).fold(rest, |rest, _| self.compile(body, rest))
-            }
-        }
-    }
-
-    fn optional(&mut self, body: &Expression, next: usize) -> usize {
-        let start = self.compile(body, next);
-        self.add(State::Split(start, next))
-    }
-
-    fn any_number(&mut self, body: &Expression, next: usize) -> usize {
-        let choice = self.add(State::Split(next, next));
-        let start = self.compile(body, choice);
-        self.states[choice] = State::Split(start, next);
-        choice
+        let translated = syntax::translate(text).map_err(invalid)?;
+        let mut parser = ParserBuilder::new().unicode(false).utf8(false).build();
+        // The whole error would show the translation, which the user has not written.
+        let expression = parser.parse(&translated).map_err(|error| match error {
+            regex_syntax::Error::Parse(error) => invalid(&error.kind().to_string()),
+            regex_syntax::Error::Translate(error) => invalid(&error.kind().to_string()),
+            other => invalid(&other.to_string()),
+        })?;
+        let limited = thompson::Config::new()
+            .utf8(false)
+            .which_captures(WhichCaptures::None)
+            .nfa_size_limit(Some(PATTERN_BYTES_MAX));
+        let nfa = NFA::compiler()
+            .configure(limited)
+            .build_from_hir(&expression)
+            .map_err(|_| too_complex())?;
+        // With `All`, a search finds the longest match.
+        let search = DFA::config()
+            .match_kind(MatchKind::All)
+            .cache_capacity(PATTERN_CACHE_BYTES_MAX)
+            .minimum_cache_clear_count(Some(0));
+        DFA::builder().configure(search).build_from_nfa(nfa).map(Self).map_err(|_| too_complex())
     }
 
     /// Those of `names` that match.
     ///
     /// # Errors
-    /// That takes too many steps.
+    /// That takes too much work.
     pub fn select<'a>(
         &self,
         names: impl Iterator<Item = &'a str>,
     ) -> Result<BTreeSet<String>, Error> {
-        let (mut selected, mut steps) = (BTreeSet::new(), 0);
+        let mut cache = self.0.create_cache();
+        let mut selected = BTreeSet::new();
         for name in names {
-            if self.matches(name.as_bytes(), &mut steps) {
+            let input = Input::new(name).anchored(Anchored::Yes);
+            let longest = self.0.try_search_fwd(&mut cache, &input).map_err(|_| too_complex())?;
+            if longest.is_some_and(|end| end.offset() == name.len()) {
                 selected.insert(name.to_owned());
-            }
-            if steps > PATTERN_STEPS_MAX {
-                return Err(too_complex());
             }
         }
         Ok(selected)
-    }
-
-    fn matches(&self, name: &[u8], steps: &mut u64) -> bool {
-        let mut last_seen_at = vec![usize::MAX; self.states.len()];
-        let (mut current, mut following) = (vec![self.start], Vec::new());
-        for at in 0..=name.len() {
-            while let Some(state) = current.pop() {
-                *steps += 1;
-                if std::mem::replace(&mut last_seen_at[state], at) == at {
-                    continue;
-                }
-                match self.states[state] {
-                    State::Accept if at == name.len() => return true,
-                    State::Consume(characters, next)
-                        if name.get(at).is_some_and(|byte| characters.contains(*byte)) =>
-                    {
-                        following.push(next);
-                    }
-                    State::Require(anchor, next) if anchor.holds(name, at) => current.push(next),
-                    State::Split(one, other) => current.extend([one, other]),
-                    State::Accept | State::Consume(..) | State::Require(..) => {}
-                }
-            }
-            std::mem::swap(&mut current, &mut following);
-        }
-        false
     }
 }
 
@@ -167,7 +106,13 @@ mod tests {
             (".*(?:(?:^b)|(?:\\.)).*", "a.b b12"),
             ("a\\b.*", "a a-b a.b"),
             ("(a*)*\\x62", "ab"),
-            ("a{,2}|é", ""),
+            ("a{,2}|é|a{1, 2}", ""),
+            ("a[--9]b|a[]-a]b", "a-b a.b a_b"),
+            ("[\\\\d-z]|b[\\x30-\\x{39}]+", "b12"),
+            ("a[\\w-.]b", "a-b a.b a_b"),
+            ("[[a]+|[]b]1[2]", "a aa aaa b12"),
+            ("[ab&&c~~]+", "a aa aaa ab"),
+            ("a|aa|\\w{3,249}", "a a_b aa aaa b12"),
         ] {
             assert_eq!(selected(pattern), names, "{pattern}");
         }
@@ -176,9 +121,19 @@ mod tests {
     #[test]
     fn invalid_and_huge_patterns_are_refused() {
         let nested = "(".repeat(10_000);
-        let invalid = ["(", "a)", "[a", "*a", "a**", "a{2,1}", "[b-a]", "\\", "(?=a)", "(a)\\1"];
-        for pattern in invalid.into_iter().chain(["((){999}){999}", &nested]) {
+        let invalid =
+            ["(", "a)", "[a", "*a", "(?u)a", "a)|(b", "a{2,1}", "[b-a]", "\\", "(?=a)", "(a)\\1"];
+        for pattern in invalid.into_iter().chain(["(a{999}){999}", &nested]) {
             assert_eq!(Pattern::new(pattern).unwrap_err().code.0, 128, "{pattern}");
         }
+    }
+
+    #[test]
+    fn a_search_ends_when_its_states_fill_the_cache() {
+        let name = |number: u64| format!("{:b}", number.wrapping_mul(0x9e37_79b9_7f4a_7c15));
+        let names = Vec::from_iter((0..30_000).map(name));
+        let select = |text| Pattern::new(text).unwrap().select(names.iter().map(String::as_str));
+        assert_eq!(select("[01]{1,249}").unwrap().len(), names.len());
+        assert!(select(".*1.{40}").is_err());
     }
 }
