@@ -9,8 +9,9 @@ use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use synod_bench::{Bench, Endpoint, Pace, Protocol, Record, S3Bucket, Settings};
 use synod_workload::{Spacing, Workload};
@@ -28,7 +29,7 @@ async fn respond(
 ) -> hyper::Result<Response<Full<Bytes>>> {
     let (head, body) = request.into_parts();
     let body = body.collect().await?.to_bytes();
-    let mut stored = stored.lock().unwrap();
+    let mut stored = stored.lock();
     let mut response = match (head.method, head.uri.path().strip_prefix("/bucket/")) {
         (Method::GET, Some(key)) => stored[key].to_vec(),
         (Method::GET, None) => format!("<Key>{}</Key>", stored.keys().next().unwrap()).into(),

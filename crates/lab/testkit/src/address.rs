@@ -1,8 +1,8 @@
 //! Addresses for nodes that stay free while their node is down.
 
+use parking_lot::Mutex;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 use std::sync::atomic::{AtomicU16, Ordering};
-use std::sync::{Mutex, PoisonError};
 
 /// How many addresses this process has given out.
 static GIVEN: AtomicU16 = AtomicU16::new(0);
@@ -21,7 +21,7 @@ static LOOKING: Mutex<()> = Mutex::new(());
 
 /// Starts a process while no socket looks for a port.
 pub fn starting<T>(start: impl FnOnce() -> T) -> T {
-    let _looking = LOOKING.lock().unwrap_or_else(PoisonError::into_inner);
+    let _looking = LOOKING.lock();
     start()
 }
 
@@ -29,7 +29,7 @@ pub fn starting<T>(start: impl FnOnce() -> T) -> T {
 /// before the node is back. So each address has its own loopback host, from which nothing connects.
 /// Systems with a single loopback address keep that risk.
 pub fn free() -> SocketAddr {
-    let _looking = LOOKING.lock().unwrap_or_else(PoisonError::into_inner);
+    let _looking = LOOKING.lock();
     let own = (IpAddr::V4(own_host()), 0);
     let listener = TcpListener::bind(own).or_else(|_| TcpListener::bind("127.0.0.1:0"));
     listener.unwrap().local_addr().unwrap()

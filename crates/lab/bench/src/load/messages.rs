@@ -7,8 +7,9 @@ use super::values::Values;
 use crate::record::Times;
 use crate::wire::{Failure, KafkaChannel};
 use bytes::{Buf, Bytes};
+use parking_lot::{Mutex, MutexGuard};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use synod_kafka_client::{Consumer, Edge, Fetched, Offsets};
 use synod_kafka_wire::records::{BatchBuilder, Header, Record};
@@ -128,7 +129,7 @@ async fn consume(
 
 impl Received {
     fn latency(&self) -> MutexGuard<'_, Times> {
-        self.latency.lock().expect("recording does not panic")
+        self.latency.lock()
     }
 
     /// Counts messages, which must have consecutive offsets from `expected` on.

@@ -7,8 +7,9 @@ use super::{PROGRESS_INTERVAL, Pace, Progress, Settings, closed, open};
 use crate::host::{CpuTimes, Processes};
 use crate::record::{Measurement, Record, Sample, check_validity};
 use crate::wire::{Connection, Failure};
+use parking_lot::{Mutex, MutexGuard};
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use synod_workload::{Operation, Operations};
 use tokio::runtime::Handle;
@@ -58,7 +59,7 @@ impl Run {
     }
 
     pub(super) fn draw(&self) -> Operation {
-        let mut drawn = self.operations.lock().expect("drawing does not panic").draw();
+        let mut drawn = self.operations.lock().draw();
         if drawn.key >= self.settings.workload.keys {
             drawn.key += self.insert_offset;
         }
@@ -66,7 +67,7 @@ impl Run {
     }
 
     pub(super) fn record(&self) -> MutexGuard<'_, Record> {
-        self.record.lock().expect("recording does not panic")
+        self.record.lock()
     }
 
     /// Returns the time from the start of the measurement to `due`; `None` during the warm-up.

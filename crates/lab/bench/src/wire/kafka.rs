@@ -1,7 +1,8 @@
 //! A producer of Kafka's protocol.
 
 use super::{Endpoint, Failure};
-use std::sync::{Arc, Mutex};
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::time::Duration;
 use synod_kafka_client::{Client, Edge, Error, IfMissing, Login, Mechanism, Options, Producer};
 use synod_kafka_wire::records::{BatchBuilder, Codec};
@@ -108,7 +109,7 @@ impl KafkaChannel {
 
     /// Replaces a producer that has failed, as an application would.
     fn producer(&self) -> Producer {
-        let mut producer = self.0.producer.lock().expect("starting a producer does not panic");
+        let mut producer = self.0.producer.lock();
         if producer.has_failed() {
             *producer = Producer::start(self.client(), &self.load().topic, self.load().codec);
         }

@@ -13,13 +13,14 @@ use http_body_util::{BodyExt, Limited};
 use hyper::body::{Body, Incoming};
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper_util::rt::TokioIo;
+use parking_lot::{Mutex, MutexGuard};
 use quick_xml::Reader;
 use quick_xml::escape::unescape;
 use quick_xml::events::Event;
 use signer::Signer;
 use std::borrow::Cow;
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use synod_sigv4::{UNSIGNED_PAYLOAD, encode_component, encode_path};
 use synod_tls::ClientTls;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -140,7 +141,7 @@ impl S3Channel {
 
 impl Shared {
     fn idle(&self) -> MutexGuard<'_, Vec<SendRequest<Payload>>> {
-        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
+        self.idle.lock()
     }
 
     async fn signed(&self, asked: S3Request<'_>) -> Result<Request<Payload>, Failure> {

@@ -2,10 +2,11 @@
 
 use super::failure::Failure;
 use bytes::{Bytes, BytesMut};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::VecDeque;
 use std::future::Future;
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use synod_zookeeper_rules::wire::{
     ConnectRequest, ConnectResponse, ErrorCode, Field, Request, RequestHead, ResponseHead, frame,
     read_all,
@@ -117,7 +118,7 @@ impl ZookeeperChannel {
 
 impl Shared {
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     async fn send_all(&self, mut output: impl AsyncWrite + Unpin) -> io::Result<()> {

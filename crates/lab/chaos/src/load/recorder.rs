@@ -2,7 +2,7 @@
 
 use super::node_client::NodeClient;
 use crate::{History, KEYS, Operation, Request, Revision, Version, Watch};
-use std::sync::{Mutex, MutexGuard};
+use parking_lot::{Mutex, MutexGuard};
 use std::time::Instant;
 
 pub(super) struct Recorder {
@@ -24,7 +24,7 @@ impl Recorder {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().expect("no holder panics")
+        self.state.lock()
     }
 
     pub(super) fn new_value(&self) -> u64 {

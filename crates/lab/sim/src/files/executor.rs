@@ -2,12 +2,13 @@
 
 use crate::time::Micros;
 use futures::future::{Either, select};
+use parking_lot::{Mutex, MutexGuard};
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, VecDeque};
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::rc::Rc;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::task::{Context, Poll, Wake, Waker};
 use synod_consensus::StoreId;
 
@@ -29,7 +30,7 @@ struct ReadyQueue(Mutex<VecDeque<TaskId>>);
 
 impl ReadyQueue {
     fn tasks(&self) -> MutexGuard<'_, VecDeque<TaskId>> {
-        self.0.lock().expect("no task runs while the queue is locked")
+        self.0.lock()
     }
 }
 

@@ -1,6 +1,6 @@
 //! Percent-encoding, hexadecimal and decimal numbers as S3 uses them.
 
-pub(crate) use synod_sigv4::{encode_component, encode_path, from_hex, hex};
+pub(crate) use synod_sigv4::{encode_component, encode_path, from_hex};
 
 use percent_encoding::percent_decode_str;
 use std::str::FromStr;
@@ -47,7 +47,7 @@ mod tests {
         fn encodings_round_trip(text in any::<String>(), bytes in any::<[u8; 5]>()) {
             prop_assert_eq!(decode_path(&encode_path(&text)), Some(text.clone()));
             prop_assert_eq!(decode_component(&encode_component(&text)), Some(text));
-            prop_assert_eq!(from_hex(&hex(&bytes)), Some(bytes));
+            prop_assert_eq!(from_hex(&hex::encode(bytes)), Some(bytes));
         }
     }
 }

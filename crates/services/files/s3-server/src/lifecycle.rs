@@ -1,6 +1,5 @@
 //! Lifecycle rules as XML.
 
-use crate::encoding::hex;
 use crate::error::{Code, Result, quoted};
 use crate::limits::{LIFECYCLE_RULES_MAX, OBJECT_TAGS_MAX, RULE_ID_CHARS_MAX};
 use crate::properties::{tags_in_order, write_tags};
@@ -26,7 +25,7 @@ pub(crate) fn parse(bytes: &[u8]) -> Result<Lifecycle> {
     for element in &root.children {
         let mut rule = parse_rule(element)?;
         if rule.id.is_empty() {
-            rule.id = hex(&md5(format!("{} {rule:?}", rules.len()).as_bytes()));
+            rule.id = hex::encode(md5(format!("{} {rule:?}", rules.len()).as_bytes()));
         }
         let is_new = ids.insert(rule.id.clone());
         if let Some(problem) =

@@ -37,18 +37,6 @@ pub fn encode_path(text: &str) -> String {
     utf8_percent_encode(text, PATH).to_string()
 }
 
-/// Lower-case hexadecimal digits.
-#[must_use]
-pub fn hex(bytes: &[u8]) -> String {
-    let digit = |half: u8| char::from(b"0123456789abcdef"[usize::from(half)]);
-    let mut text = String::with_capacity(2 * bytes.len());
-    for byte in bytes {
-        text.push(digit(byte >> 4));
-        text.push(digit(byte & 15));
-    }
-    text
-}
-
 /// Derives the key from the parts of the scope: date, region, service and a fixed end.
 #[must_use]
 pub fn signing_key(secret: &str, scope: &str) -> hmac::Key {
@@ -70,18 +58,16 @@ pub fn signing_key(secret: &str, scope: &str) -> hmac::Key {
 /// The text that the key signs. `time_and_scope` has these two in one line each.
 #[must_use]
 pub fn string_to_sign(time_and_scope: &str, canonical_request: &[u8]) -> String {
-    format!("{ALGORITHM}\n{time_and_scope}\n{}", hex(digest(&SHA256, canonical_request).as_ref()))
+    format!(
+        "{ALGORITHM}\n{time_and_scope}\n{}",
+        hex::encode(digest(&SHA256, canonical_request).as_ref())
+    )
 }
 
 /// Reads exactly `N` bytes from hexadecimal digits.
 #[must_use]
 pub fn from_hex<const N: usize>(text: &str) -> Option<[u8; N]> {
-    let (pairs, []) = text.as_bytes().as_chunks::<2>() else { return None };
-    let pairs: &[[u8; 2]; N] = pairs.try_into().ok()?;
-    let digit = |byte: u8| char::from(byte).to_digit(16);
     let mut bytes = [0; N];
-    for (byte, &[high, low]) in bytes.iter_mut().zip(pairs) {
-        *byte = u8::try_from(digit(high)? << 4 | digit(low)?).ok()?;
-    }
+    hex::decode_to_slice(text, &mut bytes).ok()?;
     Some(bytes)
 }

@@ -1,7 +1,7 @@
 //! How far the runners of this node are behind.
 
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use synod_consensus::GroupId;
 use synod_feed_rules::Lane;
@@ -51,6 +51,6 @@ impl Lags {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<(TopicId, Lane), Instant>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }

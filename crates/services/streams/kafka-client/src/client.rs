@@ -1,9 +1,10 @@
 //! Finds brokers and the leaders of partitions, and creates, describes and deletes topics.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use synod_kafka_wire::ErrorCode;
 use synod_kafka_wire::alter_partition_reassignments::{
     AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, ReassignablePartition,
@@ -145,7 +146,7 @@ impl Client {
     }
 
     fn known(&self) -> MutexGuard<'_, Known> {
-        self.known.lock().expect("no holder of the lock panics")
+        self.known.lock()
     }
 
     pub(crate) async fn connection(&self, address: &str) -> Result<Connection, Error> {

@@ -1,10 +1,11 @@
 //! Producers and consumers against a broker in memory, which fails as a script says.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Buf, Bytes};
+use parking_lot::Mutex;
 use synod_kafka_wire::api_versions::ApiVersionsResponse;
 use synod_kafka_wire::fetch::{FetchRequest, FetchResponse, FetchableTopicResponse, PartitionData};
 use synod_kafka_wire::init_producer_id::InitProducerIdResponse;
@@ -138,7 +139,7 @@ async fn serve(mut socket: TcpStream, broker: Arc<Mutex<Broker>>) -> Option<()> 
         let mut frame = vec![0; socket.read_u32().await.ok()? as usize];
         socket.read_exact(&mut frame).await.ok()?;
         let (header, request) = decode_request(frame.into()).unwrap();
-        let response = broker.lock().unwrap().respond(request)?;
+        let response = broker.lock().respond(request)?;
         socket.write_all(&encode_response(&header, &response).concat()).await.ok()?;
     }
 }
@@ -207,8 +208,8 @@ async fn every_batch_is_written_once_and_in_order_whatever_fails() {
             let (client, broker) = start(&script, LONG_TIMEOUT).await;
             let expected: Vec<_> = (0..12).map(|number| Ok(number * RECORDS)).collect();
             assert_eq!(produce(&client, 12).await, expected, "{script:?}");
-            assert_eq!(broker.lock().unwrap().log.len(), 12, "{script:?}");
-            broker.lock().unwrap().faults = script.into();
+            assert_eq!(broker.lock().log.len(), 12, "{script:?}");
+            broker.lock().faults = script.into();
             assert_consumes(&client, 1..12 * RECORDS).await;
         });
     }
@@ -222,7 +223,7 @@ async fn nothing_is_written_after_a_refused_batch() {
         let (client, broker) = start(script, LONG_TIMEOUT).await;
         let outcomes = produce(&client, 9).await;
         assert!(outcomes[written..].iter().all(|it| matches!(it, Err(Error::Refused(_)))));
-        assert_eq!(broker.lock().unwrap().log.len(), written);
+        assert_eq!(broker.lock().log.len(), written);
     }
 }
 

@@ -2,7 +2,7 @@
 
 use crate::errors::{no_space, of_topics};
 use crate::limits::{COMMIT_WAIT, COMMIT_WAIT_PAUSE, ELECTION_POLL_INTERVAL};
-use crate::{Streams, lock, random};
+use crate::{Streams, random};
 use std::collections::{BTreeMap, BTreeSet};
 use synod_access::{Access, Share};
 use synod_auth::{GroupUse, Need, TopicUse};
@@ -34,7 +34,7 @@ impl Streams {
         };
         let groups: BTreeSet<GroupId> = places.iter().filter_map(pending).collect();
         let has_failed =
-            || lock(&self.0.commit_wait_failed).is_some_and(|it| it.elapsed() < COMMIT_WAIT_PAUSE);
+            || self.0.commit_wait_failed.lock().is_some_and(|it| it.elapsed() < COMMIT_WAIT_PAUSE);
         if groups.is_empty() || (has_failed() && self.leader(GroupId::DEFAULT).is_none()) {
             return;
         }
@@ -46,7 +46,7 @@ impl Streams {
                 }
             };
             if timeout_at(deadline, finish).await.is_err() {
-                *lock(&self.0.commit_wait_failed) = Some(Instant::now());
+                *self.0.commit_wait_failed.lock() = Some(Instant::now());
             }
         }
     }

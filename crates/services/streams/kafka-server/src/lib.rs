@@ -67,12 +67,7 @@ pub use server::{Kafka, ListenerPositions};
 pub use streams::{Streams, StreamsOptions};
 
 use call::Call;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 fn random<const N: usize>() -> [u8; N] {
     synod_access::draw().expect("the node has drawn random numbers since its start")
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

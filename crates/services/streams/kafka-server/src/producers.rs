@@ -2,8 +2,8 @@
 //! [`synod_kafka_rules::producers`] has the rules.
 
 use crate::limits::PRODUCER_NEW_MS;
-use crate::{Streams, lock, random};
-use std::sync::Mutex;
+use crate::{Streams, random};
+use parking_lot::Mutex;
 use std::sync::atomic::{AtomicU16, Ordering};
 use synod_kafka_rules::producers::{ProducerId, Resumptions};
 use synod_kafka_rules::topics::Topic;
@@ -35,7 +35,7 @@ impl Streams {
     /// See [`Resumptions::arrived`].
     pub(crate) fn may_resume(&self, partition: PartitionId, sequence: Sequence) -> bool {
         let now_ms = self.now_ms();
-        lock(&self.0.producers.resumptions).arrived(partition, sequence, now_ms)
+        self.0.producers.resumptions.lock().arrived(partition, sequence, now_ms)
     }
 
     /// Returns whether an unknown producer may continue by a retry of this batch, and if so waits for that.
@@ -52,11 +52,11 @@ impl Streams {
         if ProducerId(sequence.producer).is_newer_than(since_ms, now_ms) {
             return false;
         }
-        lock(&producers.resumptions).refused(partition, sequence, now_ms);
+        producers.resumptions.lock().refused(partition, sequence, now_ms);
         true
     }
 
     pub(crate) fn end_resumption(&self, partition: PartitionId, sequence: Sequence) {
-        lock(&self.0.producers.resumptions).resumed(partition, sequence);
+        self.0.producers.resumptions.lock().resumed(partition, sequence);
     }
 }

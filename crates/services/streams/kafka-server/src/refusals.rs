@@ -1,8 +1,8 @@
 //! Logs the refusals that a client's user must act on. Many responses have no text, and many clients print none, or nothing.
 
+use crate::Call;
 use crate::admin::ONLY_COMPACTED;
 use crate::limits::{REFUSAL_LOG_INTERVAL, REFUSALS_LOGGED_MAX};
-use crate::{Call, lock};
 use std::collections::BTreeMap;
 use synod_frontend::accounting::Object;
 use synod_kafka_rules::topics::is_internal;
@@ -160,7 +160,7 @@ fn refused(call: &Call, (kind, name): (&str, &str), code: ErrorCode, text: Optio
     };
     call.refusal.get_or_init(|| (object(), code));
     let subject = format!("{kind}={name:.249}");
-    if lock(&call.streams.0.refusals).admit(code, &subject, Instant::now()) {
+    if call.streams.0.refusals.lock().admit(code, &subject, Instant::now()) {
         let client = call.access.address().map(|it| it.to_string()).unwrap_or_default();
         let client_id = format!("{:.128}", call.header.client_id.as_deref().unwrap_or_default());
         let is_internal_read = code == ErrorCode::TOPIC_AUTHORIZATION_FAILED && is_internal(name);

@@ -7,12 +7,12 @@ use crate::limits::{
     disk_reads_max,
 };
 use crate::listing::Listing;
-use crate::lock;
 use crate::retention::Growth;
 use crate::turns::Turns;
 use crate::wakeups::Wakeups;
+use parking_lot::Mutex;
 use std::collections::{BTreeSet, HashMap};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use synod_access::{Access, AccessControl, Context, Failure, GroupFinder, GroupRoute, Refused};
 use synod_catalog::ServiceGroups;
 use synod_consensus::{GroupId, StoreId};
@@ -180,7 +180,7 @@ impl Streams {
     fn records(&self) -> Result<Records, Failure> {
         let Some(group) = self.stream_groups()?.service else { return Ok(Records::default()) };
         let state = self.0.meta.in_group(group).reader_now()?;
-        let mut records = lock(&self.0.records);
+        let mut records = self.0.records.lock();
         if records.as_of.is_some_and(|(known, _)| known != group) {
             *records = Records::default();
         }
@@ -270,7 +270,7 @@ impl Streams {
             return false;
         };
         if self.needs_substitute(service) {
-            return *lock(&self.0.substitute) == Some(self.0.store);
+            return *self.0.substitute.lock() == Some(self.0.store);
         }
         self.leads(service)
     }
@@ -283,10 +283,10 @@ impl Streams {
         loop {
             let route = self.0.meta.route(group).await?;
             if route.leader.is_some_and(|leader| route.reachable.contains(&leader)) {
-                lock(&self.0.leaderless).remove(&group);
+                self.0.leaderless.lock().remove(&group);
                 return Ok(route);
             }
-            let since = *lock(&self.0.leaderless).entry(group).or_insert_with(Instant::now);
+            let since = *self.0.leaderless.lock().entry(group).or_insert_with(Instant::now);
             if since.elapsed() >= ELECTION_WAIT {
                 return Ok(GroupRoute { leader: None, ..route });
             }
@@ -307,7 +307,7 @@ impl Streams {
         let route = self.route(self.stream_groups().ok()?.service?).await.ok()?;
         let brokers = self.brokers().ok()?;
         let server = Self::server(&route, &brokers);
-        *lock(&self.0.substitute) = server;
+        *self.0.substitute.lock() = server;
         brokers.broker(server?, listener)
     }
 
@@ -319,7 +319,7 @@ impl Streams {
         let route = self.0.meta.route(service).await.unwrap_or_default();
         let server = self.brokers().ok().and_then(|brokers| Self::server(&route, &brokers));
         let term = self.0.meta.in_group(service).leadership().term;
-        lock(&self.0.listing).members(&route, (term, server), Instant::now())
+        self.0.listing.lock().members(&route, (term, server), Instant::now())
     }
 
     /// Ends at the first change of the service group's local state after this call; never if the group does not run.

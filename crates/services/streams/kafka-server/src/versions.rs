@@ -1,7 +1,7 @@
 //! Which versions of the calls a node offers, and what it does about a request of another one.
 
+use crate::Streams;
 use crate::connection::Port;
-use crate::{Streams, lock};
 use std::net::IpAddr;
 use synod_access::Feature;
 use synod_frontend::accounting::Cause;
@@ -44,7 +44,7 @@ pub(crate) fn note_unsupported(
     }
     let (code, call) = (ErrorCode::UNSUPPORTED_VERSION, request.name().unwrap_or_default());
     port.counters.refuse(call, client, Cause::Unsupported.named(code.name()));
-    if lock(&port.streams.0.refusals).admit(code, &format!("key={}", request.key), Instant::now()) {
+    if port.streams.0.refusals.lock().admit(code, &format!("key={}", request.key), Instant::now()) {
         let client = client.map(|address| address.to_string()).unwrap_or_default();
         let client_id = format!("{:.128}", client_id.unwrap_or_default());
         warn!(%client, ?client_id, request = call, error = code.name(), "refusing a Kafka client: {request}");

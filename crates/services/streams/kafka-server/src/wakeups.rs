@@ -1,8 +1,8 @@
 //! Wakes the fetches that wait for a partition when it changes.
 
-use crate::lock;
+use parking_lot::Mutex;
 use std::collections::{HashMap, HashSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use synod_access::Access;
 use synod_consensus::{GroupId, LogIndex};
 use synod_partitions::PartitionId;
@@ -35,7 +35,7 @@ impl Wakeups {
     ) -> Waiter {
         let mut waiter =
             Waiter { wakeups: self.clone(), partitions: Vec::new(), notify: Arc::default() };
-        let mut registry = lock(&self.0);
+        let mut registry = self.0.lock();
         for (partition, group) in partitions {
             if !registry.followed.contains(&group) {
                 let node = node.in_group(group);
@@ -65,13 +65,13 @@ impl Wakeups {
             self.wake(state.partitions_changed_after(seen).as_deref());
             seen = state.applied();
         }
-        lock(&self.0).followed.remove(&group);
+        self.0.lock().followed.remove(&group);
         self.wake(None);
     }
 
     /// Wakes all fetches if it is not known which partitions have changed.
     fn wake(&self, changed: Option<&[PartitionId]>) {
-        let waiting = &lock(&self.0).waiting;
+        let waiting = &self.0.lock().waiting;
         match changed {
             Some(changed) => changed
                 .iter()
@@ -91,7 +91,7 @@ impl Waiter {
 
 impl Drop for Waiter {
     fn drop(&mut self) {
-        let waiting = &mut lock(&self.wakeups.0).waiting;
+        let waiting = &mut self.wakeups.0.lock().waiting;
         for partition in &self.partitions {
             let Some(waiters) = waiting.get_mut(partition) else { continue };
             waiters.retain(|other| !Arc::ptr_eq(other, &self.notify));

@@ -6,9 +6,9 @@ use crate::history::{History, Subject, Sums};
 use crate::limits::{HISTORY_SERIES_MAX, HISTORY_STEP_SECONDS, UNREAD_ASKED_MAX};
 use crate::unread::{Cursor, Unread};
 use crate::{StreamsMonitor, diagnosis, transactions};
+use parking_lot::MutexGuard;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::sync::{MutexGuard, PoisonError};
 use std::time::Duration;
 use synod_access::Failure;
 use synod_api::synod::streams::v1 as pb;
@@ -25,7 +25,7 @@ struct Sample {
 
 impl StreamsMonitor {
     pub(crate) fn history(&self) -> MutexGuard<'_, History> {
-        self.history.lock().unwrap_or_else(PoisonError::into_inner)
+        self.history.lock()
     }
 
     /// Runs until the node stops. It sleeps while the cluster has no streams.

@@ -7,7 +7,6 @@ use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::pin::Pin;
 use std::task::{Context, Poll};
-use synod_sigv4::hex;
 use tokio::task::yield_now;
 
 /// How much is hashed before other requests get the thread: less than 1 ms on a CPU without SHA instructions.
@@ -33,7 +32,7 @@ impl Payload {
                 }
             }
         }
-        hex(hash.finish().as_ref())
+        hex::encode(hash.finish().as_ref())
     }
 }
 

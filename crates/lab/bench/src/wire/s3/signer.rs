@@ -4,7 +4,7 @@ use super::S3Bucket;
 use http::Method;
 use jiff::Timestamp;
 use ring::hmac;
-use synod_sigv4::{ALGORITHM, CONTENT_SHA256, hex, signing_key, string_to_sign};
+use synod_sigv4::{ALGORITHM, CONTENT_SHA256, signing_key, string_to_sign};
 
 /// The length of the date at the beginning of a time.
 const DATE_BYTES: usize = "YYYYMMDD".len();
@@ -63,6 +63,6 @@ impl Signer {
     }
 
     fn sign(&self, scope: &str, text: &str) -> String {
-        hex(hmac::sign(&signing_key(&self.bucket.secret, scope), text.as_bytes()).as_ref())
+        hex::encode(hmac::sign(&signing_key(&self.bucket.secret, scope), text.as_bytes()).as_ref())
     }
 }

@@ -8,9 +8,10 @@ use crate::time::Micros;
 use bytes::Bytes;
 use futures::channel::oneshot::{self, Sender};
 use futures::future::{BoxFuture, Either, FutureExt, poll_fn, select};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
 use std::pin::pin;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 use synod_catalog::ServiceGroups;
@@ -73,7 +74,7 @@ impl Shared {
     }
 
     pub(super) fn lock(&self) -> MutexGuard<'_, World> {
-        self.0.lock().expect("a panic ends the run")
+        self.0.lock()
     }
 
     pub(super) fn below(&self, bound: u64) -> u64 {

@@ -1,7 +1,6 @@
 //! The signatures of a body's chunks and trailer. Each covers the one before it, beginning with that of the head.
 
 use super::ALGORITHM;
-use crate::encoding::hex;
 use crate::error::{Code, Result};
 use ring::digest::{Digest, SHA256, digest};
 use ring::hmac;
@@ -21,20 +20,24 @@ impl SignatureChain {
 
     /// Verifies the next chunk by the SHA-256 of its data.
     pub(crate) fn verify_chunk(&mut self, data: &Digest, signature: [u8; 32]) -> Result<()> {
-        let hashes = format!("{}\n{}", hex(digest(&SHA256, b"").as_ref()), hex(data.as_ref()));
+        let hashes = format!(
+            "{}\n{}",
+            hex::encode(digest(&SHA256, b"").as_ref()),
+            hex::encode(data.as_ref())
+        );
         self.verify("PAYLOAD", &hashes, signature)
     }
 
     /// Verifies the trailer, given as `name:value\n`.
     pub(crate) fn verify_trailer(&mut self, line: &str, signature: [u8; 32]) -> Result<()> {
-        self.verify("TRAILER", &hex(digest(&SHA256, line.as_bytes()).as_ref()), signature)
+        self.verify("TRAILER", &hex::encode(digest(&SHA256, line.as_bytes()).as_ref()), signature)
     }
 
     fn verify(&mut self, kind: &str, hashes: &str, signature: [u8; 32]) -> Result<()> {
         let text = format!(
             "{ALGORITHM}-{kind}\n{}\n{}\n{hashes}",
             self.time_and_scope,
-            hex(&self.previous)
+            hex::encode(self.previous)
         );
         hmac::verify(&self.key, text.as_bytes(), &signature).map_err(|_| {
             let message = "A signature within the body does not match: the body was changed after it was signed.";

@@ -5,7 +5,6 @@ use crate::head::tests::parts;
 use crate::hosts::Addressing;
 use jiff::SignedDuration;
 use ring::digest::{SHA256, digest};
-use synod_sigv4::hex;
 
 const SECRET: &str = "secret/of+the=test";
 const PUT: &str = "PUT /b//a%20b%2B%C3%BC/../%2A?uploadId=a%2Fb%20c&partNumber=1&a-b=&a";
@@ -66,7 +65,7 @@ fn a_path_may_be_signed_as_it_was_sent() {
     let authorization = "AWS4-HMAC-SHA256 Credential=KEY/20260131/synod/s3/aws4_request, \
         SignedHeaders=host;x-amz-content-sha256;x-amz-date, \
         Signature=a566da3d29b5528ecf6face7c6be7d6f83f88e6dea56da2e1d114acf23a75b8d";
-    let empty = hex(digest(&SHA256, b"").as_ref());
+    let empty = hex::encode(digest(&SHA256, b"").as_ref());
     let headers =
         [HEADERS[0], HEADERS[1], (CONTENT_SHA256, &empty), ("authorization", authorization)];
     assert!(verify("GET /b/it's(1)!*", &headers, 0).is_ok());

@@ -13,12 +13,8 @@ pub(crate) const HELLO_CRC32: &str = "DUoRhQ==";
 /// The ETag of `hello world`.
 pub(crate) const HELLO_ETAG: &str = "\"5eb63bbbe01eeed093cb22bb8f5acdc3\"";
 
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 pub(crate) fn sha256(bytes: impl AsRef<[u8]>) -> String {
-    hex(&Checksum::of(Algorithm::Sha256, bytes.as_ref()).value)
+    hex::encode(Checksum::of(Algorithm::Sha256, bytes.as_ref()).value)
 }
 
 pub(crate) fn checksum(algorithm: Algorithm, bytes: &[u8]) -> String {

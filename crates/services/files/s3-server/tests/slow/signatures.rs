@@ -1,6 +1,6 @@
 //! Signed requests, with and without authentication.
 
-use crate::client::{Request, hex, pattern, request, sha256};
+use crate::client::{Request, pattern, request, sha256};
 use crate::server::{Key, Server};
 use jiff::{SignedDuration, Timestamp};
 use ring::hmac;
@@ -29,7 +29,10 @@ impl Signer {
         };
         let key =
             self.scope().split('/').fold(format!("AWS4{}", self.key.secret).into_bytes(), mac);
-        hex(&mac(key, &format!("AWS4-HMAC-SHA256{kind}\n{}\n{}\n{rest}", self.time, self.scope())))
+        hex::encode(mac(
+            key,
+            &format!("AWS4-HMAC-SHA256{kind}\n{}\n{}\n{rest}", self.time, self.scope()),
+        ))
     }
 
     /// The names of the signed headers, and the signature.

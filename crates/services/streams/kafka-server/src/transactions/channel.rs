@@ -1,8 +1,9 @@
 //! A client's connection, as the calls about transactions see it.
 
+use crate::Streams;
 use crate::limits::OUTDATED_CALLS_MAX;
-use crate::{Streams, lock};
-use std::sync::{Arc, Mutex};
+use parking_lot::Mutex;
+use std::sync::Arc;
 use synod_kafka_rules::transactions::{Connection, LateBatches, Request, TransactionalId};
 use synod_mvcc::Revision;
 use synod_partitions::PartitionId;
@@ -22,7 +23,7 @@ impl Channel {
     /// A connection that the node accepts now.
     pub(crate) fn open(streams: &Streams) -> Self {
         let revision = streams.service().and_then(|service| service.revision().ok());
-        let connection = lock(&streams.0.connections).open(revision.unwrap_or_default());
+        let connection = streams.0.connections.lock().open(revision.unwrap_or_default());
         let late_batches = Arc::new(Mutex::new(LateBatches::of(connection)));
         Self { streams: streams.clone(), connection, late_batches, refusals: watch::Sender::new(0) }
     }
@@ -34,7 +35,7 @@ impl Channel {
         id: (&str, Option<&TransactionalId>),
         request: &Request,
     ) -> bool {
-        lock(&self.streams.0.connections).admit(claim, id, self.connection, request)
+        self.streams.0.connections.lock().admit(claim, id, self.connection, request)
     }
 
     /// See [`LateBatches::admit`].
@@ -44,7 +45,7 @@ impl Channel {
         partition: PartitionId,
         sequence: i32,
     ) -> bool {
-        lock(&self.late_batches).admit(record, partition, sequence)
+        self.late_batches.lock().admit(record, partition, sequence)
     }
 
     pub(super) fn count_refusal(&self) {
