@@ -92,10 +92,16 @@ impl Saved {
         Ok(Self::Object(name.ok_or(invalid)?, object))
     }
 
-    /// Whether it is a bucket with a setting that members before cluster version 6 cannot read.
+    /// Whether it is a definition, or a bucket with a setting, that members before cluster version 6 cannot read.
     #[must_use]
     pub fn has_settings_of_version_6(&self) -> bool {
-        let Self::Bucket(bucket, documents) = self else { return false };
+        let (bucket, documents) = match self {
+            Self::Bucket(bucket, documents) => (bucket, documents),
+            Self::Definition(definition) => {
+                return definition.dialect == crate::DefinitionDialect::Postgres;
+            }
+            Self::Object(..) => return false,
+        };
         let is_new = |(kind, text): (&Document, &Bytes)| match kind {
             Document::Policy => crate::Policy::read(text.clone(), &bucket.name).needs_version_6(),
             Document::Lifecycle => crate::Lifecycle::decode(text)

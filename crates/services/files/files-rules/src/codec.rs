@@ -4,9 +4,10 @@
 
 use crate::usage::Sums;
 use crate::{
-    Algorithm, Blob, Checksum, ChecksumType, DefaultRetention, Definition, DefinitionKind, Digests,
-    Envelope, Etag, Headers, Mode, Object, Piece, Properties, PublicAccessBlock, Retention, Run,
-    Settings, Stamp, Upload, Usage, Version, Versioning, WriterId,
+    Algorithm, Blob, Checksum, ChecksumType, DefaultRetention, Definition, DefinitionDialect,
+    DefinitionKind, Digests, Envelope, Etag, Headers, Mode, Object, Piece, Properties,
+    PublicAccessBlock, Retention, Run, Settings, Stamp, Upload, Usage, Version, Versioning,
+    WriterId,
 };
 use bytes::Bytes;
 use synod_codec::{DecodeError, Reader, Writer};
@@ -305,21 +306,36 @@ pub(crate) fn decode_usage(bytes: Bytes) -> Result<Sums, DecodeError> {
     Ok(Sums { usage, shared_bytes: extension(fields, Reader::varint)? })
 }
 
+/// The first field of a definition. The dialect is a part of it, so that release 0.5 cannot overlook it.
+const fn definition_tag(kind: DefinitionKind, dialect: DefinitionDialect) -> u8 {
+    match (kind, dialect) {
+        (DefinitionKind::Table, DefinitionDialect::DataFusion) => 1,
+        (DefinitionKind::View, DefinitionDialect::DataFusion) => 2,
+        (DefinitionKind::Table, DefinitionDialect::Postgres) => 3,
+        (DefinitionKind::View, DefinitionDialect::Postgres) => 4,
+    }
+}
+
 /// The record of a definition. Its name is in the key.
 pub(crate) fn encode_definition(definition: &Definition) -> Bytes {
     let mut out = begin();
-    out.u8(definition.kind as u8).string(&definition.owner).string(&definition.text);
+    out.u8(definition_tag(definition.kind, definition.dialect));
+    out.string(&definition.owner).string(&definition.text);
     out.into_bytes()
 }
 
 /// A definition without its name.
 pub(crate) fn decode_definition(bytes: Bytes) -> Result<Definition, DecodeError> {
     let fields = &mut open(bytes)?;
-    let tag = fields.u8()?;
-    let kinds = [DefinitionKind::Table, DefinitionKind::View];
-    let kind = kinds.into_iter().find(|it| *it as u8 == tag);
-    let kind = kind.ok_or(DecodeError::UnknownTag("kind of a definition", tag.into()))?;
-    Ok(Definition { name: String::new(), kind, owner: fields.string()?, text: fields.string()? })
+    let (kind, dialect) = match fields.u8()? {
+        1 => (DefinitionKind::Table, DefinitionDialect::DataFusion),
+        2 => (DefinitionKind::View, DefinitionDialect::DataFusion),
+        3 => (DefinitionKind::Table, DefinitionDialect::Postgres),
+        4 => (DefinitionKind::View, DefinitionDialect::Postgres),
+        tag => return Err(DecodeError::UnknownTag("kind of a definition", tag.into())),
+    };
+    let owner = fields.string()?;
+    Ok(Definition { name: String::new(), kind, dialect, owner, text: fields.string()? })
 }
 
 fn begin() -> Writer {

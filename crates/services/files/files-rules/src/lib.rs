@@ -36,6 +36,7 @@ mod entry;
 mod error;
 mod events;
 mod follower;
+mod former;
 mod ids;
 mod keys;
 mod leased;
@@ -71,7 +72,10 @@ pub use check::RecordCheck;
 pub use checksum::{Algorithm, Checksum, ChecksumHasher, ChecksumType, Digests, Hasher, md5};
 pub use compare::{Comparison, Finding, Span};
 pub use conditions::{Conditions, Etags};
-pub use definitions::{Definition, DefinitionChange, DefinitionKind, DefinitionRefusal};
+pub use definitions::{
+    Definition, DefinitionChange, DefinitionDialect, DefinitionDraft, DefinitionKind,
+    DefinitionRefusal,
+};
 pub use encryption::{
     Cipher, Encryption, Envelope, Key, PLAIN_BLOCK_BYTES, sealed_range, sealed_size,
 };
@@ -99,7 +103,7 @@ pub use settings::{DefaultRetention, Document, PublicAccessBlock, Settings, Vers
 pub use state::{Counts, State};
 pub use tree::{
     Attributes, Children, Concatenation, Directory, IfExists, Item, NewFile, Path, Removal,
-    Summary, Unlink,
+    Replaced, Replacement, Summary, Unlink,
 };
 pub use undelete::Undeletion;
 pub use usage::{Tally, Usage};

@@ -19,8 +19,20 @@ pub(crate) const RECEIPT_MS: u64 = 60_000;
 /// The same for a change of a definition. A job that loses its leader repeats its statements, possibly hours later.
 pub(crate) const DEFINITION_RECEIPT_MS: u64 = 24 * 3_600_000;
 
+/// The same for the replacement of an output, which a job must not repeat after it has lost its leader.
+pub(crate) const OUTPUT_RECEIPT_MS: u64 = DAY_MS;
+
+/// The number of objects that the replacement of an output writes, and the number that it takes away. Its entry names each of them.
+pub const REPLACED_OBJECTS_MAX: usize = 1000;
+
+/// The number of a name's earlier records among which a job looks for its input. Reading them takes a few milliseconds.
+pub(crate) const FORMER_RECORDS_MAX: usize = 1000;
+
 /// The number of tables and views of a cluster. They are listed in one response.
 pub const DEFINITIONS_MAX: u64 = 10_000;
+
+/// The number of tables and views that one statement or transaction changes, which one entry does.
+pub const CHANGED_DEFINITIONS_MAX: usize = ENTRY_KEYS_MAX;
 
 /// The longest name of a table or view, in bytes, as in Hive.
 pub const DEFINITION_NAME_BYTES_MAX: usize = 256;

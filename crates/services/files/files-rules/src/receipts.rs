@@ -1,13 +1,16 @@
-//! Short-lived records of renames, deletions and changes of definitions.
+//! Short-lived records of renames, deletions, replaced outputs and changes of definitions.
 //!
 //! Hadoop's client retries a request at another node if the first one dies, and would then find its source gone. A receipt
 //! tells that node who carried the request out.
 
 use crate::entry::deletion;
-use crate::limits::{DEFINITION_RECEIPT_MS, ENTRY_KEYS_MAX, RECEIPT_MS};
-use crate::{Entry, Error, Now, State, keys, md5};
+use crate::limits::{DEFINITION_RECEIPT_MS, ENTRY_KEYS_MAX, OUTPUT_RECEIPT_MS, RECEIPT_MS};
+use crate::{Entry, Error, Now, Path, State, keys, md5};
 use bytes::Bytes;
 use synod_mvcc::{Command, Txn};
+
+/// The size of the gateway's id and the random number, with which the value of a receipt begins.
+const HEAD_BYTES: usize = 16;
 
 /// What an entry records of its request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -30,6 +33,11 @@ impl Receipt {
         Self { lifetime_ms: DEFINITION_RECEIPT_MS, ..Self::new(texts, gateway) }
     }
 
+    /// For the replacement of an output by a job, at any member.
+    pub(crate) fn of_output(output: &Path, job: &str) -> Self {
+        Self { lifetime_ms: OUTPUT_RECEIPT_MS, ..Self::new(&[&output.to_string(), job], 0) }
+    }
+
     /// A receipt that identifies only this entry, and matches no retry.
     pub(crate) fn unique(now: Now) -> Self {
         Self {
@@ -47,8 +55,13 @@ impl Receipt {
 
     /// A fenced entry that is recognized by this receipt.
     pub(crate) fn entry(self, state: &State, now: Now) -> Entry {
-        let (key, value) = self.record(now);
-        Entry::putting(state, key, value).fenced(now)
+        self.entry_with(&[], state, now)
+    }
+
+    /// Like [`Receipt::entry`], with a note for those who find the receipt.
+    pub(crate) fn entry_with(self, note: &[u8], state: &State, now: Now) -> Entry {
+        let (key, head) = self.record(now);
+        Entry::putting(state, key, [&head, note].concat().into()).fenced(now)
     }
 }
 
@@ -68,11 +81,22 @@ impl State {
     /// # Errors
     /// The state cannot be read.
     pub fn gateway_of(&self, receipt: Receipt, time_ms: u64) -> Result<Option<u64>, Error> {
+        let value = self.value_of(receipt, time_ms)?;
+        Ok(value.and_then(|value| value.first_chunk().copied()).map(u64::from_le_bytes))
+    }
+
+    /// The note of an entry that has lately carried out the same request.
+    pub(crate) fn note_of(&self, receipt: Receipt, time_ms: u64) -> Result<Option<Bytes>, Error> {
+        let value = self.value_of(receipt, time_ms)?;
+        Ok(value.map(|value| value.slice(HEAD_BYTES.min(value.len())..)))
+    }
+
+    fn value_of(&self, receipt: Receipt, time_ms: u64) -> Result<Option<Bytes>, Error> {
         let own_ms = end_of(time_ms, receipt.lifetime_ms);
         // Its clock may be ahead.
         for end_ms in [own_ms + receipt.lifetime_ms, own_ms, own_ms - receipt.lifetime_ms] {
             if let Some(found) = self.find(keys::receipt(end_ms, receipt.request))? {
-                return Ok(found.value.first_chunk().copied().map(u64::from_le_bytes));
+                return Ok(Some(found.value));
             }
         }
         Ok(None)

@@ -7,7 +7,7 @@ use synod_catalog::{Creation, GroupNames, Loss, Pinning, Reserve, Service, Stora
 pub static FILES: Service = Service {
     name: "files",
     creation: Creation::WithCluster,
-    // Only writers that resolve an unknown outcome and stores that follow changes read it, and they lag by seconds.
+    // Jobs find their replaced inputs in it, whose pieces stay as long. Its other readers lag by seconds.
     history: Duration::from_secs(3600),
     storage: Storage::Chunks,
     reserve: Reserve::Own,

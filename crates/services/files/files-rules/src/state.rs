@@ -101,10 +101,20 @@ impl State {
     /// # Errors
     /// They are missing, or differ from the object's checksum.
     pub fn inline_bytes(&self, object: &Object) -> Result<Option<Bytes>, Error> {
+        self.inline_bytes_at(object, None)
+    }
+
+    /// [`State::inline_bytes`] of an object at a revision, by default the newest one.
+    pub(crate) fn inline_bytes_at(
+        &self,
+        object: &Object,
+        revision: Option<Revision>,
+    ) -> Result<Option<Bytes>, Error> {
         if !object.runs.is_empty() {
             return Ok(None);
         }
-        let bytes = self.find(keys::inline(object.blob))?.map(|it| it.value).unwrap_or_default();
+        let found = self.find_at(keys::inline(object.blob), revision)?;
+        let bytes = found.map(|found| found.value).unwrap_or_default();
         let crc64 = crate::Checksum::of(crate::Algorithm::Crc64Nvme, &bytes).crc();
         if (bytes.len() as u64, crc64) != (object.stored_size(), object.stored_crc64) {
             return Err(Error::Unreadable(format!(
@@ -202,7 +212,16 @@ impl State {
     }
 
     pub(crate) fn find(&self, key: Bytes) -> Result<Option<KeyValue>, Error> {
-        Ok(self.0.range_stale(&Range::of(KeyRange::single(key)))?.keys.pop())
+        self.find_at(key, None)
+    }
+
+    /// A key at a revision, by default the newest one.
+    pub(crate) fn find_at(
+        &self,
+        key: Bytes,
+        revision: Option<Revision>,
+    ) -> Result<Option<KeyValue>, Error> {
+        Ok(self.0.range_stale(&Range { revision, ..Range::of(KeyRange::single(key)) })?.keys.pop())
     }
 
     /// The first keys of a range, at most `limit`.

@@ -16,6 +16,7 @@ mod path;
 mod read;
 mod remove;
 mod rename;
+mod replace;
 
 pub use attributes::Attributes;
 pub use concat::Concatenation;
@@ -24,3 +25,4 @@ pub use path::Path;
 pub use read::{Children, Directory, Item, Summary};
 pub use remove::{Removal, Unlink};
 pub use rename::IfExists;
+pub use replace::{Replaced, Replacement};

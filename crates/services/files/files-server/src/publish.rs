@@ -6,7 +6,7 @@ use crate::tree::below;
 use crate::{Error, Files};
 use synod_access::Access;
 use synod_files_rules::staging::is_staged;
-use synod_files_rules::{Action, Conditions, Decision, Name, Path};
+use synod_files_rules::{Action, Conditions, Decision, Name, Path, Replaced, Replacement};
 
 fn without_staged_rights<T>(mut decision: Decision<T>) -> Decision<T> {
     if let Decision::Propose(entry, _) = &mut decision {
@@ -44,5 +44,33 @@ impl Files {
             })
             .await
             .map(drop)
+    }
+
+    /// Replaces an output in one entry: see [`synod_files_rules::State::replace_output`]. Only for a cluster that supports
+    /// [`synod_access::Feature::ReplacedOutput`].
+    pub async fn replace_output(
+        &self,
+        access: &Access,
+        replacement: Replacement,
+    ) -> Result<String, Error> {
+        let right = match replacement.replaced {
+            Replaced::File => Action::PUT_OBJECT.on(&replacement.output.name()?),
+            Replaced::Directories(_) => below(Action::PUT_OBJECT, &replacement.output),
+        };
+        self.change(access, &[right], move |state, now| {
+            state.replace_output(&replacement, now).map(without_staged_rights)
+        })
+        .await
+    }
+
+    /// The summary with which a job has lately replaced an output. This checks no rights.
+    pub async fn summary_of_replacement(
+        &self,
+        output: &Path,
+        job: &str,
+    ) -> Result<Option<String>, Error> {
+        let cluster = &self.shared.cluster;
+        let state = cluster.confirmed_state().await?;
+        Ok(state.summary_of_replacement(output, job, cluster.clock().now_ms())?)
     }
 }

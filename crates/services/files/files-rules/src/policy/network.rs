@@ -1,28 +1,16 @@
 //! A range of IP addresses in CIDR notation.
 
+use ipnet::IpNet;
 use std::net::IpAddr;
 use std::str::FromStr;
 
-/// The addresses whose first `prefix_bits` are those of `address`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) struct Network {
-    address: IpAddr,
-    prefix_bits: u32,
-}
+pub(super) struct Network(IpNet);
 
 impl Network {
     /// A port that listens on `[::]` sees IPv4 clients at mapped addresses, which count as IPv4 here.
     pub(super) fn contains(self, address: IpAddr) -> bool {
-        let common_bits = match (self.address, address.to_canonical()) {
-            (IpAddr::V4(own), IpAddr::V4(other)) => {
-                (own.to_bits() ^ other.to_bits()).leading_zeros()
-            }
-            (IpAddr::V6(own), IpAddr::V6(other)) => {
-                (own.to_bits() ^ other.to_bits()).leading_zeros()
-            }
-            _ => return false,
-        };
-        common_bits >= self.prefix_bits
+        self.0.contains(&address.to_canonical())
     }
 }
 
@@ -40,13 +28,13 @@ impl FromStr for Network {
             None => (text, None),
         };
         let address: IpAddr = address.parse().map_err(|_| invalid())?;
-        let bits_max = if address.is_ipv4() { u32::BITS } else { u128::BITS };
-        let prefix_bits = bits.map_or(Ok(bits_max), str::parse).map_err(|_| invalid())?;
         // A range of mapped addresses would match no client, so its `Deny` would protect nothing.
-        if prefix_bits > bits_max || address != address.to_canonical() {
+        if address != address.to_canonical() {
             return Err(invalid());
         }
-        Ok(Self { address, prefix_bits })
+        let Some(bits) = bits else { return Ok(Self(address.into())) };
+        let bits = bits.parse().map_err(|_| invalid())?;
+        IpNet::new(address, bits).map(Self).map_err(|_| invalid())
     }
 }
 

@@ -2,8 +2,9 @@
 
 use super::Policy;
 use crate::{Document, Error, State, keys};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use synod_mvcc::Revision;
 
 /// The size of the texts of the policies that a process keeps parsed: enough for a usual policy in each of thousands of buckets.
@@ -25,7 +26,7 @@ struct Cache {
 
 impl Cache {
     fn lock() -> MutexGuard<'static, Self> {
-        CACHE.lock().unwrap_or_else(PoisonError::into_inner)
+        CACHE.lock()
     }
 
     fn insert(&mut self, bucket: &str, policy: Arc<Policy>) {

@@ -143,7 +143,13 @@ impl State {
         Ok(if parent.is_bucket() { entry } else { entry.only_if(has_keys(parent.tree())) })
     }
 
-    fn moving_one(&self, entry: Entry, from: &Name, to: &Name, now: Now) -> Result<Entry, Error> {
+    pub(super) fn moving_one(
+        &self,
+        entry: Entry,
+        from: &Name,
+        to: &Name,
+        now: Now,
+    ) -> Result<Entry, Error> {
         Ok(self.history(from)?.moving(entry, &self.history_in_any_bucket(to)?, now)?.0)
     }
 

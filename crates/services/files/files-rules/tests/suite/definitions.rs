@@ -2,13 +2,22 @@
 
 use crate::common::Group;
 use synod_files_rules::DefinitionChange::{Create, Drop, Replace};
+use synod_files_rules::DefinitionDialect::{DataFusion, Postgres};
 use synod_files_rules::DefinitionKind::{Table, View};
 use synod_files_rules::DefinitionRefusal::{Absent, NotOwner, Taken, TooLarge};
 use synod_files_rules::limits::DEFINITION_BYTES_MAX;
-use synod_files_rules::{Definition, DefinitionChange, DefinitionRefusal, Receipt, Saved};
+use synod_files_rules::{
+    Definition, DefinitionChange, DefinitionDraft, DefinitionRefusal, Receipt, Saved,
+};
 
 fn view(owner: &str, text: &str) -> Definition {
-    Definition { name: "v".into(), kind: View, owner: owner.into(), text: text.into() }
+    Definition {
+        name: "v".into(),
+        kind: View,
+        dialect: DataFusion,
+        owner: owner.into(),
+        text: text.into(),
+    }
 }
 
 fn change(
@@ -18,7 +27,8 @@ fn change(
     change: DefinitionChange,
 ) -> Result<(), DefinitionRefusal> {
     let receipt = Receipt::of_definition(&[request], 1);
-    group.run(|state, now| state.change_definition(&change, only_of, receipt, now)).unwrap()
+    let edit = |draft: &mut DefinitionDraft| draft.apply(change.clone());
+    group.run(|state, now| state.change_definitions(edit, only_of, receipt, now)).unwrap()
 }
 
 #[test]
@@ -40,6 +50,24 @@ fn only_the_owner_and_administrators_change_a_definition() {
 }
 
 #[test]
+fn a_retry_of_a_drop_without_effect_drops_nothing() {
+    let drop_if_exists = |group: &mut Group| {
+        let receipt = Receipt::of_definition(&["drop"], 1);
+        let edit = |draft: &mut DefinitionDraft| {
+            draft.require_receipt();
+            _ = draft.apply(Drop("v".into(), View));
+            Ok::<(), DefinitionRefusal>(())
+        };
+        group.run(|state, now| state.change_definitions(edit, None, receipt, now)).unwrap()
+    };
+    let group = &mut Group::empty();
+    drop_if_exists(group).unwrap();
+    change(group, "create", None, Create(view("", "1"))).unwrap();
+    drop_if_exists(group).unwrap();
+    assert_eq!(group.state().definition("v"), Ok(Some(view("", "1"))));
+}
+
+#[test]
 fn a_retry_does_not_undo_a_later_change() {
     let group = &mut Group::empty();
     change(group, "create", None, Create(view("", "1"))).unwrap();
@@ -54,7 +82,8 @@ fn of_two_creations_one_takes_effect() {
     let mut group = Group::empty();
     let [first, second] = ["ann", "bob"].map(|user| {
         let (change, receipt) = (Create(view(user, "")), Receipt::of_definition(&[user], 1));
-        group.entry(|state, now| state.change_definition(&change, Some(user), receipt, now))
+        let edit = |draft: &mut DefinitionDraft| draft.apply(change.clone());
+        group.entry(|state, now| state.change_definitions(edit, Some(user), receipt, now))
     });
     assert!(group.commit(&first) && !group.commit(&second));
 }
@@ -74,4 +103,32 @@ fn a_backup_has_definitions_without_any_bucket() {
     assert_eq!(group.state().saved_after(&saved.key()), Ok(Vec::new()));
     group.run(|state, _| state.restore_definition(&view("bob", "older"))).unwrap();
     assert_eq!(group.state().definition("v"), Ok(Some(view("ann", "text"))));
+}
+
+#[test]
+fn changes_that_depend_on_all_definitions_yield_to_a_new_one() {
+    let mut group = Group::empty();
+    change(&mut group, "create", None, Create(view("", "1"))).unwrap();
+    let edit = |draft: &mut DefinitionDraft| {
+        draft.depend_on_all();
+        draft.apply(Drop("v".into(), View))
+    };
+    let receipt = Receipt::of_definition(&["drop"], 1);
+    let entry = group.entry(|state, now| state.change_definitions(edit, None, receipt, now));
+    let other = Definition { name: "w".into(), ..view("", "2") };
+    change(&mut group, "other", None, Create(other)).unwrap();
+    assert!(!group.commit(&entry));
+}
+
+#[test]
+fn the_kind_of_a_record_has_its_dialect() {
+    let mut text = String::new();
+    for kind in [Table, View] {
+        let definition = Definition { kind, dialect: Postgres, ..view("ann", "text") };
+        let saved = Saved::Definition(definition);
+        assert!(saved.has_settings_of_version_6());
+        assert_eq!(Saved::decode(&saved.key(), saved.value()).as_ref(), Ok(&saved));
+        text += &format!("{:x} ={:x}\n", saved.key(), saved.value());
+    }
+    expect_test::expect_file!["../golden/definitions-6.txt"].assert_eq(&text);
 }

@@ -15,6 +15,7 @@ mod multipart;
 mod outcomes;
 mod owners;
 mod policy_elements;
+mod replace;
 mod reported_settings;
 mod restore;
 mod rights;
