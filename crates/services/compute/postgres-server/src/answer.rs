@@ -6,6 +6,7 @@ use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::arrow::ipc::reader::StreamDecoder;
 use futures::StreamExt;
 use synod_compute::gateway::reply_stream::ReplyStream;
+use synod_compute::json;
 use synod_compute::wire::sql_reply::Reply;
 use synod_compute::wire::{SqlReply, SqlSession};
 use synod_memory::Reservation;
@@ -82,8 +83,9 @@ impl Answer {
     /// Decodes a batch, or takes a reply. Returns `false` at the end.
     async fn advance(&mut self, client: &mut Client) -> Result<bool> {
         if !self.undecoded.is_empty() {
-            (self.unsent, self.schema) =
-                (self.decoder.decode(&mut self.undecoded)?, self.decoder.schema());
+            let batch = self.decoder.decode(&mut self.undecoded)?;
+            self.unsent = batch.as_ref().map(json::from_text).transpose()?;
+            self.schema = self.decoder.schema().map(|sent| json::schema_from_text(&sent).into());
             let columns = self.unsent.iter().flat_map(RecordBatch::columns);
             let bytes = columns.map(|it| it.to_data().get_slice_memory_size().unwrap_or(0)).sum();
             self.memory = Some(reserve(&client.socket.memory, bytes).await?);

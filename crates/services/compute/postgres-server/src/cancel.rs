@@ -1,8 +1,9 @@
 //! Lets a client cancel its query from a second connection, by a random key that it got at its login.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use synod_access::{Failure, draw};
 use tokio::sync::watch;
 
@@ -21,17 +22,17 @@ pub(crate) struct Cancel {
 impl Cancels {
     pub(crate) fn register(&self) -> Result<Cancel, Failure> {
         let (key, (sender, requests)) = (u64::from_le_bytes(draw()?) >> 1, watch::channel(()));
-        self.0.lock().expect("no holder panics").insert(key, sender);
+        self.0.lock().insert(key, sender);
         Ok(Cancel { key, requests, all: self.clone() })
     }
 
     pub(crate) fn cancel(&self, key: u64) {
-        self.0.lock().expect("no holder panics").get(&key).inspect(|it| it.send_replace(()));
+        self.0.lock().get(&key).inspect(|it| it.send_replace(()));
     }
 }
 
 impl Drop for Cancel {
     fn drop(&mut self) {
-        self.all.0.lock().expect("no holder panics").remove(&self.key);
+        self.all.0.lock().remove(&self.key);
     }
 }

@@ -21,7 +21,7 @@ const SYNTAX_ERROR: &str = "42601";
 pub(crate) const TOO_MANY_QUERIES: &str = "53300";
 
 /// The engine's errors have only texts. These are the limits that a query can meet.
-const LIMITS: [(&str, &str); 21] = [
+const LIMITS: [(&str, &str); 22] = [
     // Out of memory.
     ("--compute-memory-bytes", "53200"),
     ("Resources exhausted", "53200"),
@@ -35,6 +35,7 @@ const LIMITS: [(&str, &str); 21] = [
     ("fields, which is the limit", "54011"),
     // Statement too complex.
     ("the statement chains more than", "54001"),
+    ("the statement is too complex", "54001"),
     ("views are nested more than", "54001"),
     ("WITH RECURSIVE takes more than", "54001"),
     ("RecursionLimitExceeded", "54001"),
@@ -51,8 +52,16 @@ const LIMITS: [(&str, &str); 21] = [
 ];
 
 /// The other errors. In both lists, the first entry whose text an error contains gives its SQLSTATE.
-const STATES: [(&str, &str); 22] = [
+const STATES: [(&str, &str); 31] = [
+    ("conflicts with a concurrent change", "40001"),
+    ("there is no table or view", "42P01"),
+    ("the schema public exists already", "42P06"),
+    (" exists already: ", "42P07"),
+    (" depends on it: ", "2BP01"),
+    (" is a table: use ", "42809"),
+    (" would use itself", "42P17"),
     (READ_ONLY, "25006"),
+    ("SYMMETRIC is not supported", "0A000"),
     ("SQL error", SYNTAX_ERROR),
     ("No field named", "42703"),
     ("Ambiguous reference", "42702"),
@@ -66,6 +75,7 @@ const STATES: [(&str, &str); 22] = [
     ("is not a date", "22007"),
     ("interval is out of range", "22008"),
     ("verflow", "22003"),
+    (" is undefined", "2201F"),
     ("Can't cast value", "22003"),
     ("Cast error: value of", "22003"),
     ("Cast error", "22P02"),
@@ -107,6 +117,14 @@ impl Error {
         Self::new(SYNTAX_ERROR, text)
     }
 
+    /// A commit that was cancelled, or that no leader has confirmed, may have taken effect.
+    pub(crate) fn of_commit(self) -> Self {
+        if !matches!(self.state, "57014" | "57P03") {
+            return self;
+        }
+        Self::new("40003", format!("it is unknown whether the views were changed: {}", self.text))
+    }
+
     /// Gives a syntax error its position. `before` is the number of characters that the client has sent before the statement.
     pub(crate) fn within(mut self, statement: &str, before: usize) -> Self {
         if self.state == SYNTAX_ERROR && self.position.is_none() {
@@ -128,7 +146,7 @@ impl Error {
             "42P01" => Cause::Missing,
             "0A000" | "25006" => Cause::Unsupported,
             "57014" => Cause::Abandoned,
-            "57P03" => Cause::Unavailable,
+            "40003" | "57P03" => Cause::Unavailable,
             state if state.starts_with("28") => Cause::Login,
             state if state.starts_with("53") => Cause::Limit,
             _ => Cause::Invalid,
@@ -137,7 +155,7 @@ impl Error {
     }
 
     pub(crate) fn outcome(&self) -> Outcome {
-        if self.state.starts_with("53") || self.state == "57P03" {
+        if self.state.starts_with("53") || matches!(self.state, "40003" | "57P03") {
             Outcome::Failed
         } else {
             Outcome::Refused

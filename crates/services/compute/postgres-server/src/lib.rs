@@ -1,7 +1,7 @@
-//! Serves SQL with version 3.0 of PostgreSQL's protocol, read-only.
+//! Serves SQL with version 3.0 of PostgreSQL's protocol: queries, and changes of views.
 //!
 //! A connection keeps its settings, prepared statements and portals on its own node. It sends each query through the engine's
-//! [`Gateway`] to the leader, which parses it, checks the user's rights and refuses writes. `pgwire` encodes the messages.
+//! [`Gateway`] to the leader, which parses it, checks the user's rights and refuses other writes. `pgwire` encodes the messages.
 //!
 //! # Invariants
 //! - On a port with TLS, only a request to cancel is accepted in plain text.

@@ -2,14 +2,14 @@
 
 use bytes::Buf;
 use pgwire::api::Type;
-use synod_compute::sql::postgres::array_items;
+use synod_compute::text::array_items;
 use synod_compute::time::{DAY, Nanos};
 
 use crate::error::{Error, Result};
-use crate::values::{EPOCH, numeric, text};
+use crate::values::{EPOCH, JSONB_VERSION, numeric, text};
 
 /// Each type, that of its arrays, and its name in the engine.
-const TYPES: [(Type, Type, &str); 21] = [
+const TYPES: [(Type, Type, &str); 22] = [
     (Type::BOOL, Type::BOOL_ARRAY, "BOOLEAN"),
     (Type::BPCHAR, Type::BPCHAR_ARRAY, "TEXT"),
     (Type::BYTEA, Type::BYTEA_ARRAY, "BYTEA"),
@@ -21,7 +21,8 @@ const TYPES: [(Type, Type, &str); 21] = [
     (Type::INT4, Type::INT4_ARRAY, "INT"),
     (Type::INT8, Type::INT8_ARRAY, "BIGINT"),
     (Type::INTERVAL, Type::INTERVAL_ARRAY, "INTERVAL"),
-    (Type::JSON, Type::JSON_ARRAY, "TEXT"),
+    (Type::JSON, Type::JSON_ARRAY, "JSON"),
+    (Type::JSONB, Type::JSONB_ARRAY, "JSONB"),
     (Type::NAME, Type::NAME_ARRAY, "TEXT"),
     (Type::NUMERIC, Type::NUMERIC_ARRAY, "DECIMAL(1, 0)"),
     (Type::OID, Type::OID_ARRAY, "INT"),
@@ -90,7 +91,7 @@ fn literal(of: &Type, name: &str, text: &str) -> Option<String> {
         _ if name == "TEXT" => quoted(text),
         Type::BYTEA => {
             let digits = text.strip_prefix("\\x").map_or_else(
-                || (!text.contains('\\')).then(|| text::hex(text.as_bytes())),
+                || (!text.contains('\\')).then(|| hex::encode(text.as_bytes())),
                 |it| Some(it.to_owned()),
             )?;
             digits.bytes().all(|it| it.is_ascii_hexdigit()).then(|| format!("X'{digits}'"))?
@@ -137,8 +138,9 @@ fn as_text(of: &Type, mut bytes: &[u8]) -> Option<String> {
             bytes.try_get_i32().ok()?
         ),
         Type::UUID => format!("{:032x}", bytes.try_get_u128().ok()?),
+        Type::JSONB => return String::from_utf8(bytes.strip_prefix(JSONB_VERSION)?.to_vec()).ok(),
         Type::NUMERIC => return numeric::decode(bytes),
-        Type::BYTEA => return Some(format!("\\x{}", text::hex(bytes))),
+        Type::BYTEA => return Some(format!("\\x{}", hex::encode(bytes))),
         _ => return String::from_utf8(bytes.to_vec()).ok(),
     };
     bytes.is_empty().then_some(text)

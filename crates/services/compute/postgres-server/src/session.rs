@@ -3,6 +3,7 @@
 mod execute;
 mod rows;
 mod transaction;
+mod views;
 
 use std::collections::HashMap;
 use std::io;
@@ -311,16 +312,17 @@ impl<'a> Session<'a> {
             }
             Request::Execute(execute) => {
                 let (name, mut portal) = self.take_portal(&execute.name.unwrap_or_default())?;
-                self.execute(
-                    &mut portal,
-                    usize::try_from(execute.max_rows)
-                        .ok()
-                        .filter(|it| *it > 0)
-                        .unwrap_or(usize::MAX),
-                )
-                .await?;
+                let completion = self
+                    .execute(
+                        &mut portal,
+                        usize::try_from(execute.max_rows)
+                            .ok()
+                            .filter(|it| *it > 0)
+                            .unwrap_or(usize::MAX),
+                    )
+                    .await?;
                 self.portals.insert(name, portal);
-                Ok(())
+                self.send(&completion)
             }
             Request::Close(close) => {
                 let name = close.name.unwrap_or_default();
@@ -332,20 +334,23 @@ impl<'a> Session<'a> {
                 self.send(&Response::CloseComplete(CloseComplete::new()))
             }
             Request::Flush(_) => self.client.socket.flush().await,
-            Request::Sync(_)
-            | Request::CopyData(_)
-            | Request::CopyDone(_)
-            | Request::CopyFail(_) => Ok(()),
+            Request::Sync(_) => self.commit_implicitly().await,
+            Request::CopyData(_) | Request::CopyDone(_) | Request::CopyFail(_) => Ok(()),
             _ => Err(Error::protocol("the client has logged in already")),
         }
     }
 
     async fn simple_query(&mut self, text: &str) -> Result<()> {
         self.portals.remove("");
-        for mut portal in statement::parse(text)?.into_iter().map(Portal::of) {
+        let mut portals = statement::parse(text)?.into_iter().map(Portal::of).peekable();
+        while let Some(mut portal) = portals.next() {
             self.start_timeout();
             self.describe(&mut portal).await?.iter().try_for_each(|it| self.send(it))?;
-            self.execute(&mut portal, usize::MAX).await?;
+            let completion = self.execute(&mut portal, usize::MAX).await?;
+            if portals.peek().is_none() {
+                self.commit_implicitly().await?;
+            }
+            self.send(&completion)?;
             self.client.socket.flush_if_full().await?;
         }
         Ok(())

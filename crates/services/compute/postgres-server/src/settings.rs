@@ -14,6 +14,9 @@ use crate::limits::SETTING_BYTES_MAX;
 pub(crate) const ONLY_READ_COMMITTED: &str =
     "isolation levels above READ COMMITTED are not supported: each query reads the newest data";
 
+pub(crate) const READ_ONLY_BY_DEFAULT: &str = "default_transaction_read_only";
+pub(crate) const READ_ONLY_NOW: &str = "transaction_read_only";
+
 enum Rule {
     Free,
     /// Any value is accepted, and the default stays.
@@ -27,7 +30,7 @@ const SETTINGS: [(&str, &str, Rule); 31] = [
     ("application_name", "", Free),
     ("client_encoding", "UTF8", Only(&["utf8", "utf-8", "unicode", "sql_ascii"])),
     ("DateStyle", "ISO, MDY", Only(&["iso"])),
-    ("default_transaction_read_only", "on", Ignored),
+    (READ_ONLY_BY_DEFAULT, "off", Free),
     ("in_hot_standby", "off", Only(&[])),
     ("integer_datetimes", "on", Only(&[])),
     ("IntervalStyle", "postgres", Only(&["postgres"])),
@@ -53,7 +56,7 @@ const SETTINGS: [(&str, &str, Rule); 31] = [
     ("server_version_num", "150000", Only(&[])),
     ("statement_timeout", "0", Free),
     ("transaction_isolation", "read committed", Only(&["committed", "uncommitted"])),
-    ("transaction_read_only", "on", Ignored),
+    (READ_ONLY_NOW, "off", Free),
     ("work_mem", "4MB", Ignored),
 ];
 
@@ -122,6 +125,11 @@ impl Settings {
                 )));
             }
             (_, Only(_) | Ignored) => return Ok(()),
+            (READ_ONLY_BY_DEFAULT, _) => {
+                self.set(READ_ONLY_NOW, value)?;
+                switch(name, value)?
+            }
+            (READ_ONLY_NOW, _) => switch(name, value)?,
             ("TimeZone", _) => Zone::named(value)?.name(),
             ("statement_timeout", _) if duration(value).is_none() => {
                 return Err(Error::new(
@@ -139,6 +147,10 @@ impl Settings {
         duration(self.changed.get("statement_timeout")?).filter(|it| !it.is_zero())
     }
 
+    pub(crate) fn is_read_only(&self) -> bool {
+        self.changed.get(READ_ONLY_NOW).is_some_and(|value| value == "on")
+    }
+
     pub(crate) fn zone(&self) -> Result<Zone> {
         Ok(Zone::named(self.get("TimeZone")?.1)?)
     }
@@ -148,7 +160,7 @@ impl Settings {
         let zone = self.changed.get("TimeZone").map(|it| format!("SET timezone = '{it}'"));
         let session = SqlSession {
             settings: self.of_engine.iter().cloned().chain(zone).collect(),
-            definitions: Vec::new(),
+            ..SqlSession::default()
         };
         (
             session,
@@ -169,6 +181,14 @@ fn unknown(name: &str) -> Error {
             "unrecognized configuration parameter \"{name:.60}\": SHOW ALL lists those that exist"
         ),
     )
+}
+
+fn switch(name: &str, value: &str) -> Result<String> {
+    match &*value.to_lowercase() {
+        "on" | "true" | "yes" | "1" => Ok("on".to_owned()),
+        "off" | "false" | "no" | "0" => Ok("off".to_owned()),
+        _ => Err(Error::new("22023", format!("{name} is on or off"))),
+    }
 }
 
 fn duration(text: &str) -> Option<Duration> {

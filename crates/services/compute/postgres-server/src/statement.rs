@@ -1,8 +1,7 @@
 //! Splits a client's text into statements, and decides which of them go to the engine.
 
-use datafusion::sql::sqlparser::dialect::PostgreSqlDialect;
-use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer};
-use synod_compute::sql::Offsets;
+use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
+use synod_compute::sql::{Offsets, tokenize};
 
 use crate::copy::CopyFormat;
 use crate::error::{Error, Result};
@@ -34,6 +33,8 @@ pub(crate) enum Statement {
     Copy(Query, CopyFormat),
     /// `SET` or `RESET` of one of the engine's settings.
     Configure(Query),
+    /// A change of views, with its command tag.
+    Define(Query, &'static str),
     Declare {
         cursor: String,
         query: Query,
@@ -45,13 +46,19 @@ pub(crate) enum Statement {
     },
     Close(Option<String>),
     Deallocate(Option<String>),
-    Begin,
+    Begin {
+        is_read_only: Option<bool>,
+    },
     Commit,
     Rollback,
     Savepoint(String),
     Release(String),
     RollbackTo(String),
-    SetTransaction,
+    /// For this transaction, or with `is_default` for the later ones.
+    SetTransaction {
+        is_read_only: Option<bool>,
+        is_default: bool,
+    },
     /// Without a value, it restores that of the connection's start.
     Set {
         name: String,
@@ -74,9 +81,8 @@ impl Statement {
 
 /// Returns at least one statement.
 pub(crate) fn parse(text: &str) -> Result<Vec<Statement>> {
-    let tokens = Tokenizer::new(&PostgreSqlDialect {}, text).tokenize_with_location();
-    let mut tokens = tokens.map_err(|it| Error::syntax(it.to_string()).within(text, 0))?;
-    tokens.retain(|it| !matches!(it.token, Token::Whitespace(_)));
+    let tokens =
+        tokenize(text).map_err(|error| Error::syntax(error.to_string()).within(text, 0))?;
     let mut source = Source { text, offsets: Offsets::of(text), counted: (0, 0) };
     let statements = tokens
         .split(|it| it.token == Token::SemiColon)
@@ -116,6 +122,15 @@ impl Source<'_> {
 
     fn statement(&mut self, tokens: &[TokenWithSpan]) -> Result<Statement> {
         let (first, words) = (tokens[0].to_string().to_lowercase(), &mut Words(&tokens[1..]));
+        if let Some(tag) = tag_of_definition(tokens) {
+            let query = self.query(tokens)?;
+            if query.parameters > 0 {
+                return Err(Error::unsupported(
+                    "parameters in a view are not supported: use literals",
+                ));
+            }
+            return Ok(Statement::Define(query, tag));
+        }
         let name_or_all = |words: &mut Words<'_>| {
             if words.take("all") { Ok(None) } else { words.value().map(Some) }
         };
@@ -138,12 +153,14 @@ impl Source<'_> {
             {
                 Statement::Show(Some(setting(words)?))
             }
-            "begin" | "start" => transaction_modes(words).map(|()| Statement::Begin)?,
-            "commit" | "end" => transaction_modes(words).map(|()| Statement::Commit)?,
+            "begin" | "start" => {
+                transaction_modes(words).map(|is_read_only| Statement::Begin { is_read_only })?
+            }
+            "commit" | "end" => transaction_modes(words).map(|_| Statement::Commit)?,
             "rollback" if words.take_any(&["to savepoint", "to"]) => {
                 Statement::RollbackTo(words.value()?)
             }
-            "rollback" | "abort" => transaction_modes(words).map(|()| Statement::Rollback)?,
+            "rollback" | "abort" => transaction_modes(words).map(|_| Statement::Rollback)?,
             "savepoint" => Statement::Savepoint(words.value()?),
             "release" => Statement::Release((words.take("savepoint"), words.value()?).1),
             "deallocate" => Statement::Deallocate((words.take("prepare"), name_or_all(words)?).1),
@@ -204,23 +221,44 @@ impl Source<'_> {
     }
 }
 
-fn transaction_modes(words: &mut Words<'_>) -> Result<()> {
-    while words.take_any(&[
+/// `None` unless the statement changes views.
+fn tag_of_definition(tokens: &[TokenWithSpan]) -> Option<&'static str> {
+    let starts = [
+        ("alter table", "ALTER TABLE"),
+        ("alter view", "ALTER VIEW"),
+        ("create or replace view", "CREATE VIEW"),
+        ("create schema", "CREATE SCHEMA"),
+        ("create view", "CREATE VIEW"),
+        ("drop view", "DROP VIEW"),
+    ];
+    let (start, tag) = starts.into_iter().find(|(start, _)| Words(tokens).take(start))?;
+    let renames = || tokens.windows(2).any(|pair| Words(pair).take("rename to"));
+    (!start.starts_with("alter") || renames()).then_some(tag)
+}
+
+/// Returns whether they say `READ ONLY` or `READ WRITE`.
+fn transaction_modes(words: &mut Words<'_>) -> Result<Option<bool>> {
+    let without_effect = [
         "work",
         "transaction",
         ",",
         "isolation level",
         "read committed",
         "read uncommitted",
-        "read only",
-        "read write",
         "not deferrable",
         "deferrable",
-    ]) {}
-    if words.take_any(&["repeatable read", "serializable"]) {
-        Err(Error::unsupported(settings::ONLY_READ_COMMITTED))
-    } else {
-        Ok(())
+    ];
+    let mut is_read_only = None;
+    loop {
+        if words.take("read only") {
+            is_read_only = Some(true);
+        } else if words.take("read write") {
+            is_read_only = Some(false);
+        } else if words.take_any(&["repeatable read", "serializable"]) {
+            return Err(Error::unsupported(settings::ONLY_READ_COMMITTED));
+        } else if !words.take_any(&without_effect) {
+            return Ok(is_read_only);
+        }
     }
 }
 
@@ -237,8 +275,12 @@ fn setting(words: &mut Words<'_>) -> Result<String> {
 }
 
 fn set(words: &mut Words<'_>) -> Result<Statement> {
-    if words.take_any(&["transaction", "session characteristics as"]) {
-        return transaction_modes(words).map(|()| Statement::SetTransaction);
+    let is_default = words.take("session characteristics as");
+    if is_default || words.take("transaction") {
+        return Ok(Statement::SetTransaction {
+            is_read_only: transaction_modes(words)?,
+            is_default,
+        });
     }
     let is_local = !words.take("session") && words.take("local");
     let name = setting(words)?;

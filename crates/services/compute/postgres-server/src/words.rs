@@ -30,11 +30,7 @@ impl Words<'_> {
         let value = match self.0.first().map(|it| &it.token) {
             Some(Token::Word(word)) if word.quote_style.is_none() => &word.value.to_lowercase(),
             Some(Token::Word(word)) => &word.value,
-            Some(
-                Token::Number(text, _)
-                | Token::SingleQuotedString(text)
-                | Token::EscapedStringLiteral(text),
-            ) => text,
+            Some(Token::Number(text, _) | Token::SingleQuotedString(text)) => text,
             _ => return Err(self.unexpected()),
         };
         self.0 = &self.0[1..];

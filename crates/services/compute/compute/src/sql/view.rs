@@ -1,7 +1,7 @@
-//! A view whose integers can become floats: see `session/corrections/fractions.rs`.
+//! A view that queries plan like a subquery.
 //!
-//! Whether they do depends on how a query uses them. So queries get the plan as it was written, like that of a subquery, while
-//! `DESCRIBE` and the catalogs show the types of `SELECT *`.
+//! The types of its columns can depend on how a query uses them: see `session/corrections/fractions.rs`. So queries get the plan as
+//! it was written, while `DESCRIBE` and the catalogs show the types of `SELECT *`.
 
 use std::borrow::Cow;
 use std::collections::HashSet;
@@ -12,45 +12,41 @@ use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::datasource::{TableType, ViewTable};
 use datafusion::error::Result;
-use datafusion::logical_expr::{CreateView, Expr, LogicalPlan};
+use datafusion::logical_expr::{Expr, LogicalPlan};
 use datafusion::physical_plan::ExecutionPlan;
 
+use crate::error::Error;
+
 #[derive(Debug)]
-pub(super) struct ViewWithFractions {
+pub(super) struct PlannedView {
     written: LogicalPlan,
     typed: ViewTable,
 }
 
-impl ViewWithFractions {
-    /// `None` if all integers of the view stay integers in `typed`, which is its plan with the final types.
-    pub(super) fn of(view: &CreateView, typed: &LogicalPlan) -> Option<Self> {
-        let mut columns = view.input.schema().fields().iter().zip(typed.schema().fields());
-        let has_fractions = columns.any(|(written, typed)| {
-            written.data_type().is_integer() && typed.data_type().is_floating()
-        });
-        // DataFusion refuses a view with a repeated name.
-        let names =
-            HashSet::<_>::from_iter(typed.schema().fields().iter().map(|field| field.name()));
-        let is_valid = names.len() == typed.schema().fields().len();
-        (has_fractions && is_valid).then(|| Self {
-            written: view.input.as_ref().clone(),
-            typed: ViewTable::new(typed.clone(), view.definition.clone()),
-        })
+impl PlannedView {
+    /// `typed` is the same plan with the final types.
+    pub(super) fn new(written: LogicalPlan, typed: LogicalPlan) -> Result<Self, Error> {
+        let mut names = HashSet::new();
+        if let Some(repeated) =
+            typed.schema().fields().iter().find(|field| !names.insert(field.name()))
+        {
+            return Err(Error::invalid(format!(
+                "the view has two columns with the name {}: rename one with AS",
+                repeated.name()
+            )));
+        }
+        Ok(Self { written, typed: ViewTable::new(typed, None) })
     }
 }
 
 #[async_trait]
-impl TableProvider for ViewWithFractions {
+impl TableProvider for PlannedView {
     fn schema(&self) -> SchemaRef {
         self.typed.schema()
     }
 
     fn table_type(&self) -> TableType {
         TableType::View
-    }
-
-    fn get_table_definition(&self) -> Option<&str> {
-        self.typed.get_table_definition()
     }
 
     fn get_logical_plan(&self) -> Option<Cow<'_, LogicalPlan>> {

@@ -46,7 +46,16 @@ impl Session<'_> {
         parameters: Vec<String>,
         describes: bool,
     ) -> Result<Answer> {
-        if parameters.iter().map(String::len).sum::<usize>() > MESSAGE_BYTES_MAX {
+        let statement = PostgresStatement { parameters, describes, ..PostgresStatement::default() };
+        self.send_statement(query, statement).await
+    }
+
+    pub(super) async fn send_statement(
+        &mut self,
+        query: &Query,
+        statement: PostgresStatement,
+    ) -> Result<Answer> {
+        if statement.parameters.iter().map(String::len).sum::<usize>() > MESSAGE_BYTES_MAX {
             return Err(Error::new(
                 "54000",
                 format!(
@@ -63,8 +72,11 @@ impl Session<'_> {
                 ),
             )
         })?;
-        let (session, settings) = self.transaction.settings().for_leader();
-        let postgres = Some(PostgresStatement { parameters, describes, settings });
+        let (mut session, settings) = self.transaction.settings().for_leader();
+        if statement.defines || self.transaction.has_changes() {
+            session.transaction = Some(self.transaction.changes());
+        }
+        let postgres = Some(PostgresStatement { settings, ..statement });
         let mut request = tonic::Request::new(SqlRequest {
             text: query.text.clone(),
             session: Some(session),
@@ -169,7 +181,12 @@ impl Session<'_> {
         })?)
     }
 
-    pub(super) async fn execute(&mut self, portal: &mut Portal, rows_max: usize) -> Result<()> {
+    /// Sends the rows of a statement, and returns the message that completes it.
+    pub(super) async fn execute(
+        &mut self,
+        portal: &mut Portal,
+        rows_max: usize,
+    ) -> Result<Response> {
         let (prepared, formats) = (portal.prepared.clone(), Formats(portal.formats.0.clone()));
         self.transaction.admit(&prepared.statement)?;
         let complete = |tag: &str| Response::CommandComplete(CommandComplete::new(tag.to_owned()));
@@ -222,24 +239,31 @@ impl Session<'_> {
                 self.portals.insert(name, cursor);
                 complete(&format!("FETCH {sent}"))
             }
+            Statement::Define(query, tag) => {
+                self.define(query, tag).await?;
+                complete(tag)
+            }
+            Statement::Commit => complete(self.commit().await?),
             other => complete(self.change_state(other)?),
         };
         self.client.deadline = None;
-        self.send(&response)
+        Ok(response)
     }
 
     /// Executes a statement that concerns only the connection, and returns its tag.
     fn change_state(&mut self, statement: &Statement) -> Result<&'static str> {
         let (tag, ()) = match statement {
-            Statement::Begin => ("BEGIN", self.transaction.begin()),
-            Statement::Commit | Statement::Rollback => (
-                self.transaction.end(matches!(statement, Statement::Commit)),
-                self.portals.retain(|_, it| it.is_held),
-            ),
+            Statement::Begin { is_read_only } => {
+                self.transaction.begin();
+                ("BEGIN", self.transaction.set_read_only(*is_read_only, false)?)
+            }
+            Statement::Rollback => (self.end_transaction(false), ()),
             Statement::Savepoint(name) => ("SAVEPOINT", self.transaction.save(name)?),
             Statement::Release(name) => ("RELEASE", self.transaction.unwind(name, false)?),
             Statement::RollbackTo(name) => ("ROLLBACK", self.transaction.unwind(name, true)?),
-            Statement::SetTransaction => ("SET", ()),
+            Statement::SetTransaction { is_read_only, is_default } => {
+                ("SET", self.transaction.set_read_only(*is_read_only, *is_default)?)
+            }
             Statement::Set { name, value, is_local } => (
                 if value.is_some() { "SET" } else { "RESET" },
                 self.transaction.set(name, value.as_deref(), *is_local)?,

@@ -1,10 +1,14 @@
-//! Transaction blocks. Nothing is written, so they only scope settings and portals, and refuse statements after an error.
+//! Transaction blocks. They scope settings, portals and changes of views, and refuse statements after an error.
+//!
+//! Outside of a block, the changes of one simple query, or those up to a Sync, are a transaction.
 
 use pgwire::messages::response::TransactionStatus;
+use synod_compute::wire::SqlTransaction;
+use synod_memory::Reservation;
 
 use crate::error::{Error, Result};
 use crate::limits::{NESTED_MAX, SETTING_BYTES_MAX};
-use crate::settings::Settings;
+use crate::settings::{READ_ONLY_BY_DEFAULT, READ_ONLY_NOW, Settings};
 use crate::statement::Statement;
 
 #[derive(Clone)]
@@ -14,11 +18,25 @@ struct State {
     lasting: Settings,
 }
 
+struct Savepoint {
+    name: String,
+    state: State,
+    /// The number of changes before it.
+    changes: usize,
+}
+
+struct Change {
+    text: String,
+    _memory: Reservation,
+}
+
 pub(super) struct Transaction {
     at_login: Settings,
     state: State,
+    /// The statements that have changed views. The leader stores them at the commit.
+    changes: Vec<Change>,
     /// The first one is the start of the block.
-    savepoints: Vec<(String, State)>,
+    savepoints: Vec<Savepoint>,
     has_failed: bool,
 }
 
@@ -27,6 +45,7 @@ impl Transaction {
         Self {
             state: State { current: at_login.clone(), lasting: at_login.clone() },
             at_login,
+            changes: Vec::new(),
             savepoints: Vec::new(),
             has_failed: false,
         }
@@ -50,6 +69,50 @@ impl Transaction {
 
     pub(super) fn fail(&mut self) {
         self.has_failed = self.is_open();
+        if !self.is_open() {
+            self.changes.clear();
+        }
+    }
+
+    pub(super) fn has_failed(&self) -> bool {
+        self.has_failed
+    }
+
+    pub(super) fn has_changes(&self) -> bool {
+        !self.changes.is_empty()
+    }
+
+    pub(super) fn changes(&self) -> SqlTransaction {
+        SqlTransaction {
+            statements: self.changes.iter().map(|change| change.text.clone()).collect(),
+        }
+    }
+
+    pub(super) fn add_change(&mut self, text: String, memory: Reservation) {
+        self.changes.push(Change { text, _memory: memory });
+    }
+
+    pub(super) fn clear_changes(&mut self) {
+        self.changes.clear();
+    }
+
+    fn push_savepoint(&mut self, name: &str) {
+        let savepoint = Savepoint {
+            name: name.to_owned(),
+            state: self.state.clone(),
+            changes: self.changes.len(),
+        };
+        self.savepoints.push(savepoint);
+    }
+
+    pub(super) fn set_read_only(
+        &mut self,
+        is_read_only: Option<bool>,
+        is_default: bool,
+    ) -> Result<()> {
+        let Some(is_read_only) = is_read_only else { return Ok(()) };
+        let name = if is_default { READ_ONLY_BY_DEFAULT } else { READ_ONLY_NOW };
+        self.set(name, Some(if is_read_only { "on" } else { "off" }), !is_default)
     }
 
     pub(super) fn admit(&self, statement: &Statement) -> Result<()> {
@@ -72,16 +135,17 @@ impl Transaction {
 
     pub(super) fn begin(&mut self) {
         if !self.is_open() {
-            self.savepoints.push((String::new(), self.state.clone()));
+            self.push_savepoint("");
         }
     }
 
     /// Returns the tag of what has happened.
     pub(super) fn end(&mut self, wants_commit: bool) -> &'static str {
         let commits = !std::mem::take(&mut self.has_failed) && wants_commit;
-        if let Some((_, before)) = self.savepoints.drain(..).next().filter(|_| !commits) {
-            self.state = before;
+        if let Some(start) = self.savepoints.drain(..).next().filter(|_| !commits) {
+            self.state = start.state;
         }
+        self.changes.clear();
         self.state.current = self.state.lasting.clone();
         if commits { "COMMIT" } else { "ROLLBACK" }
     }
@@ -104,18 +168,24 @@ impl Transaction {
                 ),
             ));
         }
-        self.savepoints.push((name.to_owned(), self.state.clone()));
+        self.push_savepoint(name);
         Ok(())
     }
 
     /// Releases a savepoint, or returns to it.
     pub(super) fn unwind(&mut self, name: &str, returns: bool) -> Result<()> {
-        let at = self.savepoints.iter().rposition(|it| it.0 == name).filter(|it| *it > 0);
+        let at = self
+            .savepoints
+            .iter()
+            .rposition(|savepoint| savepoint.name == name)
+            .filter(|it| *it > 0);
         let at = at.ok_or_else(|| {
             Error::new("3B001", format!("savepoint \"{name:.60}\" does not exist"))
         })?;
         if returns {
-            (self.state, self.has_failed) = (self.savepoints[at].1.clone(), false);
+            self.state = self.savepoints[at].state.clone();
+            self.changes.truncate(self.savepoints[at].changes);
+            self.has_failed = false;
         }
         self.savepoints.truncate(at + usize::from(returns));
         Ok(())
