@@ -1,9 +1,14 @@
 //! Configuration of how queries are planned and run, shared by the scheduler and all executors.
 
 mod bounded;
+pub(crate) mod complexity;
+mod conditionals;
 mod corrections;
 mod functions;
+pub(crate) mod interruption;
+pub(crate) mod json;
 mod memory_pool;
+mod repeatable;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -22,12 +27,14 @@ use datafusion::error::Result;
 use datafusion::execution::disk_manager::{DiskManagerBuilder, DiskManagerMode};
 use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
-use datafusion::execution::{SessionState, SessionStateBuilder};
+use datafusion::execution::{FunctionRegistry, SessionState, SessionStateBuilder};
 use datafusion::prelude::{SessionConfig, SessionContext};
 use datafusion_proto::physical_plan::PhysicalExtensionCodec;
 
-pub(crate) use self::corrections::{WithoutUniqueKeys, common_type, with_final_types};
+pub(crate) use self::corrections::{NumberCast, TablePlanner, common_type, with_final_types};
+use self::interruption::Interruptible;
 use self::memory_pool::SharedPool;
+pub(crate) use self::repeatable::REPEATED_QUERY;
 use crate::config::EngineConfig;
 use crate::limits;
 use crate::network::sockets::Sockets;
@@ -176,6 +183,7 @@ fn configure(overrides: EndpointOverrideFn) -> SessionConfig {
         .set_str("datafusion.execution.parquet.coerce_int96", "us")
         // The logical and the physical plan disagree on whether `x IS TRUE` can be NULL.
         .set_bool("datafusion.execution.skip_physical_aggregate_schema_check", true)
+        .set_bool("datafusion.sql_parser.parse_float_as_decimal", true)
         // The order of a subquery can matter: see `corrections/order.rs`.
         .set_bool("datafusion.sql_parser.enable_subquery_sort_elimination", false)
         // It cuts groups off below windows, and below select lists that reuse a key's name.
@@ -187,17 +195,22 @@ fn configure(overrides: EndpointOverrideFn) -> SessionConfig {
 
 /// Creates a session. All sessions share the cache of files' metadata, whose locations name their versions.
 fn state(config: SessionConfig, runtime: &Arc<RuntimeEnv>) -> Result<SessionState> {
-    let builder = SessionStateBuilder::new()
+    let mut builder = SessionStateBuilder::new()
         .with_default_features()
         .with_config(config)
         .with_runtime_env(runtime.clone())
         .with_scalar_functions(ballista_scalar_functions())
         .with_aggregate_functions(ballista_aggregate_functions())
         .with_window_functions(ballista_window_functions());
+    for rule in &mut builder.physical_optimizers().get_or_insert_default().rules {
+        *rule = Arc::new(Interruptible(rule.clone()));
+    }
     let mut state = corrections::build(builder)?;
     // DataFusion's own factories open any path.
     state.table_factories_mut().clear();
-    datafusion_functions_json::register_all(&mut state)?;
+    json::register(&mut state)?;
     bounded::register(&mut state)?;
+    state.register_udf(Arc::new(conditionals::eager_coalesce()))?;
+    repeatable::register(&mut state)?;
     Ok(state)
 }

@@ -1,4 +1,4 @@
-//! Limits the functions whose result is as large as a number among their arguments says.
+//! Limits the functions whose result is far larger than their arguments.
 //!
 //! DataFusion's memory pool does not count the results of functions. So `range(1, 10000000000)`, a slip of the finger, would take
 //! the node's memory, and the kernel would kill the node.
@@ -16,6 +16,7 @@ use datafusion::execution::SessionState;
 use datafusion::logical_expr::{ColumnarValue, ScalarFunctionArgs, ScalarUDF};
 
 use super::functions::{Implementation, value_like, wrap};
+use super::interruption::checkpoint;
 use crate::error::Error;
 use crate::limits::FUNCTION_RESULT_BYTES_MAX;
 
@@ -35,15 +36,18 @@ enum Growth {
     Resize,
     /// The steps from the first argument to the second.
     Range,
+    /// The third argument, as often as the first contains the second.
+    Replace,
 }
 
-const FUNCTIONS: [(&str, Growth); 7] = [
+const FUNCTIONS: [(&str, Growth); 8] = [
     ("array_repeat", Growth::Repeat),
     ("array_resize", Growth::Resize),
     ("generate_series", Growth::Range),
     ("lpad", Growth::Pad),
     ("range", Growth::Range),
     ("repeat", Growth::Repeat),
+    ("replace", Growth::Replace),
     ("rpad", Growth::Pad),
 ];
 
@@ -54,8 +58,13 @@ pub(crate) fn register(state: &mut SessionState) -> Result<()> {
 
 impl Implementation for Growth {
     fn invoke(&self, inner: &ScalarUDF, mut call: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        // The optimizer computes the calls with constants.
+        checkpoint()?;
         if let (Self::Pad, [_, length, ..]) = (self, &mut call.args[..]) {
             *length = at_least_zero(length)?;
+        }
+        if *self == Self::Replace && !may_grow(&call.args) {
+            return inner.invoke_with_args(call);
         }
         // A call with constants alone has one result, which is then copied for each row.
         let is_constant = call.args.iter().all(|it| matches!(it, ColumnarValue::Scalar(_)));
@@ -75,6 +84,26 @@ impl Implementation for Growth {
     }
 }
 
+/// Whether the replacement of a `replace` can be longer than what it replaces.
+fn may_grow(arguments: &[ColumnarValue]) -> bool {
+    let length = |position: usize| match arguments.get(position)? {
+        ColumnarValue::Scalar(text) => Some(text.try_as_str()?.map_or(0, str::len)),
+        ColumnarValue::Array(_) => None,
+    };
+    length(1).zip(length(2)).is_none_or(|(replaced, replacement)| replacement > replaced)
+}
+
+/// How often each text contains its part.
+fn occurrences(texts: &ArrayRef, parts: &ArrayRef) -> Result<Vec<f64>> {
+    let (texts, parts) = (cast(texts, &DataType::Utf8View)?, cast(parts, &DataType::Utf8View)?);
+    let rows = texts.as_string_view().iter().zip(parts.as_string_view());
+    let count = |row: (Option<&str>, Option<&str>)| match row {
+        (Some(text), Some(part)) if !part.is_empty() => text.matches(part).count() as f64,
+        _ => 0.0,
+    };
+    Ok(rows.map(count).collect())
+}
+
 /// DataFusion's `lpad` and `rpad` panic at a negative length in a column.
 fn at_least_zero(length: &ColumnarValue) -> Result<ColumnarValue> {
     let lengths = length.to_array(1)?;
@@ -91,6 +120,9 @@ impl Growth {
         let (counts, sizes) = match (self, arguments) {
             (Self::Repeat, [value, count]) | (Self::Resize, [_, count, value]) => {
                 (numbers(count)?, sizes(value)?)
+            }
+            (Self::Replace, [text, part, replacement]) => {
+                (occurrences(text, part)?, sizes(replacement)?)
             }
             (Self::Pad, [_, count, ..]) => (numbers(count)?, ones()),
             (Self::Resize, [_, count]) | (Self::Range, [count]) => {

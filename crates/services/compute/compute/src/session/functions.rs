@@ -3,17 +3,26 @@
 //! A plan travels to the executors with only the names of its functions. So each call ends with two constants: the session's zone,
 //! and a NULL of the result's type.
 //!
-//! An executor of the previous release fails at a name that it does not know. So a correction either builds on the functions that
-//! releases have, or replaces a function under its own name, as [`wrapper`] and [`aggregate`] do.
+//! [`builtin`] defines the functions that queries call by name, and [`wrapper`] and [`aggregate`] change those of DataFusion.
 
 mod aggregate;
+mod average;
+mod builtin;
+mod calendar;
 mod conversion;
+mod decimals;
+mod floats;
+mod keys;
+mod lists;
 mod numbers;
+mod ordered_set;
 mod percentile;
 mod regular_expressions;
 mod rounding;
 mod sliding;
+mod texts;
 mod times;
+mod variance;
 mod wrapper;
 
 use std::sync::Arc;
@@ -31,7 +40,15 @@ use datafusion::logical_expr::{
 };
 
 pub(super) use self::aggregate::wrapped;
+pub(super) use self::calendar::{date_part, truncated_type};
+pub(super) use self::conversion::has_own_text;
+pub(super) use self::decimals::converts;
+pub(super) use self::keys::{LENGTH, comparable_type, has_equal_forms};
+pub(super) use self::lists::{AT_LEAST, element_type, with_element_type};
+pub(super) use self::regular_expressions::{REGEXP_LIKE, REGEXP_REPLACE};
 pub(super) use self::sliding::sliding;
+pub(super) use self::texts::lower;
+pub(super) use self::variance::exact_variance;
 pub(super) use self::wrapper::{Implementation, value_like, wrap};
 use crate::error::Error;
 use crate::time::Zone;
@@ -42,9 +59,24 @@ pub(super) enum Function {
     Add,
     Subtract,
     Multiply,
-    /// Several of those three, from left to right. Between two operands stands the name of a function.
+    Divide,
+    Remainder,
+    /// Several of those five, from left to right. Between two operands stands the name of a function.
     Chain,
     Negate,
+    Sign,
+    /// `round`, `trunc`, `ceil` and `floor` of exact numbers.
+    Round,
+    SquareRoot,
+    Exp,
+    Ln,
+    Log,
+    Power,
+    FormatNumber,
+    /// The most frequent element of an array.
+    Mode,
+    /// `percentile_disc` of an array.
+    Percentile,
     /// Refuses a decimal with more digits than its type has.
     CheckPrecision,
     /// Gives every NaN the same bits. Arrow compares floats by them.
@@ -70,17 +102,40 @@ pub(super) enum Function {
     AtZone,
     Format,
     Parse,
+    /// Rounds a time to a number of decimal places.
+    RoundTime,
+    /// The text that `concat` makes of a value.
+    Print,
+    /// Gives equal intervals, and lists with equal elements, the same bytes.
+    Comparable,
+    /// Bytes with the order of lists or structs.
+    ListKey,
+    /// Maps intervals to decimals of the same order.
+    PackSpan,
+    UnpackSpan,
 }
 
 type Kernel = fn(&Call) -> Result<ArrayRef>;
 
 /// Each function with its name, the number of its arguments, and its code.
-const FUNCTIONS: [(Function, &str, usize, Kernel); 23] = [
+const FUNCTIONS: &[(Function, &str, usize, Kernel)] = &[
     (Function::Add, "synod_add", 2, numbers::add),
     (Function::Subtract, "synod_subtract", 2, numbers::subtract),
     (Function::Multiply, "synod_multiply", 2, numbers::multiply),
+    (Function::Divide, "synod_divide", 2, numbers::divide),
+    (Function::Remainder, "synod_remainder", 2, decimals::remainder),
     (Function::Chain, "synod_chain", 0, chain),
     (Function::Negate, "synod_negate", 1, numbers::negate),
+    (Function::Sign, "synod_sign", 1, decimals::sign),
+    (Function::Round, "synod_round", 3, decimals::round),
+    (Function::SquareRoot, "synod_sqrt", 1, decimals::square_root),
+    (Function::Exp, "synod_exp", 1, decimals::exp),
+    (Function::Ln, "synod_ln", 1, decimals::ln),
+    (Function::Log, "synod_log", 2, decimals::log),
+    (Function::Power, "synod_power", 2, decimals::power),
+    (Function::FormatNumber, "synod_format_number", 2, decimals::format),
+    (Function::Mode, "synod_mode", 2, ordered_set::mode),
+    (Function::Percentile, "synod_percentile", 3, ordered_set::percentile),
     (Function::CheckPrecision, "synod_check_precision", 1, numbers::check_precision),
     (Function::UnifyNans, "synod_unify_nans", 1, numbers::unify_nans),
     (Function::UnifyZeros, "synod_unify_zeros", 1, numbers::unify_zeros),
@@ -99,13 +154,30 @@ const FUNCTIONS: [(Function, &str, usize, Kernel); 23] = [
     (Function::AtZone, "synod_at_zone", 2, times::at_zone),
     (Function::Format, "synod_to_char", 2, times::format),
     (Function::Parse, "synod_to_timestamp", 2, times::parse),
+    (Function::RoundTime, "synod_round_time", 2, times::round),
+    (Function::Print, "synod_print", 1, texts::print),
+    (Function::Comparable, "synod_comparable", 1, keys::comparable),
+    (Function::ListKey, "synod_list_key", 1, keys::list_key),
+    (Function::PackSpan, "synod_pack_interval", 1, keys::pack_span),
+    (Function::UnpackSpan, "synod_unpack_interval", 1, keys::unpack_span),
 ];
+
+/// The number of arithmetic operators at the start of [`FUNCTIONS`].
+const OPERATORS: usize = 5;
 
 pub(super) fn register(state: &mut SessionState) -> Result<()> {
     for (function, ..) in FUNCTIONS {
         state.register_udf(Arc::new(function.definition(DataType::Null)))?;
     }
     aggregate::register(state)?;
+    floats::register(state)?;
+    ordered_set::register(state)?;
+    variance::register(state)?;
+    average::register(state)?;
+    calendar::register(state)?;
+    keys::register(state)?;
+    lists::register(state)?;
+    texts::register(state)?;
     regular_expressions::register(state)?;
     rounding::register(state)?;
     sliding::register(state)
@@ -125,7 +197,11 @@ impl Function {
     /// The function that an expression calls.
     pub(super) fn of(expression: &Expr) -> Option<Self> {
         let Expr::ScalarFunction(call) = expression else { return None };
-        FUNCTIONS.iter().find(|it| it.1 == call.name()).map(|it| it.0)
+        Self::named(call.name())
+    }
+
+    pub(super) fn named(name: &str) -> Option<Self> {
+        FUNCTIONS.iter().find(|it| it.1 == name).map(|it| it.0)
     }
 
     /// Calls an arithmetic function without nesting it in another one. DataFusion plans nested calls in cubic time, and cannot
@@ -140,7 +216,14 @@ impl Function {
         let continues = Self::result_of(&left).as_ref() == Some(result);
         match (Self::of(&left), left) {
             (
-                Some(first @ (Self::Add | Self::Subtract | Self::Multiply | Self::Chain)),
+                Some(
+                    first @ (Self::Add
+                    | Self::Subtract
+                    | Self::Multiply
+                    | Self::Divide
+                    | Self::Remainder
+                    | Self::Chain),
+                ),
                 Expr::ScalarFunction(mut call),
             ) if continues => {
                 call.args.truncate(call.args.len() - 2);
@@ -212,21 +295,11 @@ impl ScalarUDFImpl for Definition {
         let [arguments @ .., ColumnarValue::Scalar(zone), _] = &call.args[..] else {
             return plan_err!("the call has no zone");
         };
-        let arguments: Vec<_> = arguments.iter().map(Argument::of).collect::<Result<_>>()?;
-        if arguments.iter().any(|it| it.values.data_type().is_null()) {
+        if arguments.iter().any(|argument| argument.data_type().is_null()) {
             return Ok(ScalarValue::try_from(call.return_type())?.into());
         }
-        let rows = arguments.iter().find(|it| !it.is_constant).map(|it| it.values.len());
         let zone = Zone::named(zone.try_as_str().flatten().unwrap_or_default())?;
-        let call =
-            Call { arguments, rows: rows.unwrap_or(1), zone, result: call.return_type().clone() };
-        // The scale of an argument shrinks if the optimizer finds the digits of a `round` to be constant.
-        let values = conversion::strictly(&FUNCTIONS[self.index].3(&call)?, &call.result)?;
-        Ok(if rows.is_some() {
-            values.into()
-        } else {
-            ScalarValue::try_from_array(&values, 0)?.into()
-        })
+        invoke(FUNCTIONS[self.index].3, arguments, zone, call.return_type())
     }
 
     fn preimage(
@@ -250,6 +323,20 @@ impl ScalarUDFImpl for Definition {
             interval: Box::new(it),
         }))
     }
+}
+
+fn invoke(
+    kernel: Kernel,
+    values: &[ColumnarValue],
+    zone: Zone,
+    result: &DataType,
+) -> Result<ColumnarValue> {
+    let arguments: Vec<_> = values.iter().map(Argument::of).collect::<Result<_>>()?;
+    let column = arguments.iter().find(|argument| !argument.is_constant);
+    let rows = column.map_or(1, |column| column.values.len());
+    let computed = kernel(&Call { arguments, rows, zone, result: result.clone() })?;
+    // The scale of an argument shrinks if the optimizer finds the digits of a `round` to be constant.
+    value_like(conversion::strictly(&computed, result)?, values)
 }
 
 /// One call for a batch of rows.
@@ -293,7 +380,8 @@ fn chain(call: &Call) -> Result<ArrayRef> {
     let mut left = first.clone();
     for step in steps.chunks_exact(2) {
         let name = ScalarValue::try_from_array(&step[0].values, 0)?;
-        let Some(function) = FUNCTIONS[..3].iter().find(|it| name.try_as_str() == Some(Some(it.1)))
+        let Some(function) =
+            FUNCTIONS[..OPERATORS].iter().find(|it| name.try_as_str() == Some(Some(it.1)))
         else {
             return plan_err!("{name} is not an arithmetic function");
         };

@@ -5,13 +5,13 @@
 //! the merge of each sort has a share of its own, which follows the limit.
 
 use std::fmt;
-use std::sync::{Mutex, MutexGuard};
 
 use datafusion::common::resources_err;
 use datafusion::error::Result;
 use datafusion::execution::memory_pool::{
     MemoryConsumer, MemoryLimit, MemoryPool, MemoryReservation,
 };
+use parking_lot::{Mutex, MutexGuard};
 
 /// The start of the name under which DataFusion's sort reserves memory for merging.
 const MERGE_NAME: &str = "ExternalSorterMerge";
@@ -74,7 +74,7 @@ impl SharedPool {
     }
 
     fn usage(&self) -> MutexGuard<'_, Usage> {
-        self.usage.lock().expect("no holder panics")
+        self.usage.lock()
     }
 }
 

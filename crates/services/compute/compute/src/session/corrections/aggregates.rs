@@ -5,24 +5,55 @@ use std::mem::take;
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::error::Result;
-use datafusion::logical_expr::{Expr, LogicalPlan, WindowFunctionDefinition};
+use datafusion::functions_aggregate::count::count_udaf;
+use datafusion::functions_aggregate::sum::sum_udaf;
+use datafusion::logical_expr::{Expr, LogicalPlan, WindowFunctionDefinition, lit};
 
-use super::expansions::expand;
-use super::formulas;
+use super::expansions::{Calls, expand};
+use super::formulas::{self, parts_of, similar};
 use super::rewriter::Rewriter;
 use crate::error::Error;
-use crate::session::functions::{Function, sliding};
+use crate::session::functions::{Function, has_equal_forms, sliding};
+use crate::time::INTERVAL;
 
 /// The most digits of a decimal of 128 and of 256 bits with which a sum of 10^13 rows fits into these bits.
 const SUMMED_DIGITS_MAX: (u8, u8) = (25, 63);
 
 impl Rewriter<'_> {
     pub(super) fn correct_aggregates(&self, node: LogicalPlan) -> Result<LogicalPlan> {
-        let node = self.rewrite(node, Self::correct_modifiers)?;
+        let node = match self.rewrite(node, Self::correct_modifiers)? {
+            LogicalPlan::Aggregate(aggregate) => self.group_values(aggregate)?,
+            other => other,
+        };
         let with_formulas = |node| {
-            expand(node, formulas::from_other_aggregates, |node| self.encode_aggregates(node))
+            expand(
+                node,
+                |call, calls| self.formula_for(call, calls),
+                |node| self.encode_aggregates(node),
+            )
         };
         expand(node, |call, calls| self.with_all_peers(call, calls), with_formulas)
+    }
+
+    fn formula_for(&self, call: &Expr, calls: &mut Calls) -> Result<Option<Expr>> {
+        let Some((name, arguments @ [first, ..], is_distinct)) = parts_of(call) else {
+            return Ok(None);
+        };
+        if is_distinct
+            && !["count", "max", "min"].contains(&name)
+            && has_equal_forms(&self.type_of(first))
+        {
+            return Err(Error::invalid(format!(
+                "{name}(DISTINCT ...) of intervals, or of arrays of floats, is not supported: use SELECT DISTINCT in a subquery"
+            ))
+            .into());
+        }
+        if name != "avg" || self.type_of(first) != INTERVAL {
+            return formulas::from_other_aggregates(call, calls);
+        }
+        let [sum, count] = [sum_udaf(), count_udaf()]
+            .map(|function| calls.add(similar(call, function, arguments)));
+        Function::ScaleInterval.call([sum, lit(1), count], self.zone, &INTERVAL).map(Some)
     }
 
     fn encode_aggregates(&self, mut node: LogicalPlan) -> Result<LogicalPlan> {
@@ -36,17 +67,17 @@ impl Rewriter<'_> {
             let (name, result) = (expression.schema_name().to_string(), self.type_of(expression));
             let mut call = take(expression).unalias();
             calls.push(match self.encode_argument(&mut call)? {
-                true => Some((Function::Decode, result)),
-                false if result.is_decimal() => Some((Function::CheckPrecision, result)),
-                false => result.is_floating().then_some((Function::UnifyNans, result)),
+                Some(decoder) => Some((decoder, result)),
+                None if result.is_decimal() => Some((Function::CheckPrecision, result)),
+                None => result.is_floating().then_some((Function::UnifyNans, result)),
             });
             *expression = call.alias_if_changed(name)?;
         }
         self.calls_above(calls, node.recompute_schema()?)
     }
 
-    /// Returns whether the result must be decoded.
-    fn encode_argument(&self, call: &mut Expr) -> Result<bool> {
+    /// Returns the function that must decode the result.
+    fn encode_argument(&self, call: &mut Expr) -> Result<Option<Function>> {
         let (name, arguments) = match call {
             Expr::Alias(alias) => return self.encode_argument(&mut alias.expr),
             Expr::AggregateFunction(call) => (call.func.name(), &mut call.params.args),
@@ -62,16 +93,12 @@ impl Rewriter<'_> {
                 }
                 (call.fun.name(), &mut call.params.args)
             }
-            _ => return Ok(false),
+            _ => return Ok(None),
         };
-        let [argument] = &mut arguments[..] else { return Ok(false) };
-        let refuse = |what: &str, advice: &str| {
-            Err(Error::invalid(format!("{name}() of {what} is not supported: {advice}")).into())
-        };
+        let [argument] = &mut arguments[..] else { return Ok(None) };
         let encoded = match (name, self.type_of(argument)) {
-            _ if Function::of(argument) == Some(Function::Encode) => return Ok(false),
-            ("sum", DataType::Int64 | DataType::UInt64)
-            | ("sum" | "avg", DataType::Duration(_)) => {
+            _ if Function::of(argument) == Some(Function::Encode) => return Ok(None),
+            ("sum", DataType::Int64 | DataType::UInt64) => {
                 DataType::Decimal128(SUMMED_DIGITS_MAX.0, 0)
             }
             ("sum", DataType::Decimal32(_, scale) | DataType::Decimal64(_, scale)) => {
@@ -88,11 +115,13 @@ impl Rewriter<'_> {
             ("sum", DataType::Interval(_)) => DataType::Decimal256(76, 0),
             ("min" | "max", float) if float.is_floating() => DataType::Int64,
             ("min" | "max", DataType::Interval(_)) => {
-                return refuse("intervals", "use extract(epoch FROM ...)");
+                *argument =
+                    self.call(Function::PackSpan, [take(argument)], &DataType::Decimal256(76, 0))?;
+                return Ok(Some(Function::UnpackSpan));
             }
-            _ => return Ok(false),
+            _ => return Ok(None),
         };
         *argument = self.call(Function::Encode, [take(argument)], &encoded)?;
-        Ok(true)
+        Ok(Some(Function::Decode))
     }
 }

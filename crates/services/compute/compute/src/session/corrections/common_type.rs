@@ -3,27 +3,21 @@
 //! DataFusion takes nanoseconds for a date and a timestamp, which end in 2262, and drops the zone. It rounds floats to decimals,
 //! and integers to `REAL`. It compares intervals field by field, so 25 hours are less than a day.
 
+mod keys;
+
 use std::mem::take;
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, IntervalUnit, TimeUnit};
-use datafusion::common::ScalarValue;
-use datafusion::common::tree_node::TreeNode;
 use datafusion::error::Result;
-use datafusion::logical_expr::binary::type_union_coercion;
 use datafusion::logical_expr::expr::{InSubquery, SetComparison, Sort};
-use datafusion::logical_expr::{
-    BinaryExpr, Expr, LogicalPlan, LogicalPlanBuilder, Operator, Projection, Union, cast, lit,
-};
+use datafusion::logical_expr::{BinaryExpr, Expr, LogicalPlan, Operator, Projection, cast};
 
+use super::numbers::{Purpose, common_number};
 use super::rewriter::Rewriter;
-use super::untyped::type_union_literals;
-use crate::error::Error;
-use crate::session::functions::Function;
+use super::times::text_of;
+use crate::session::functions::{Function, LENGTH, has_equal_forms};
 use crate::time::{is_instant, is_point, is_span, unit_of};
-
-/// The length of an interval in nanoseconds.
-pub(super) const LENGTH: DataType = DataType::Decimal128(38, 0);
 
 /// `None` if DataFusion's choice is right.
 pub(crate) fn common_type(types: &[DataType]) -> Option<DataType> {
@@ -36,6 +30,15 @@ pub(crate) fn common_type(types: &[DataType]) -> Option<DataType> {
         let is_mixed = typed().any(DataType::is_floating) && !typed().all(DataType::is_floating);
         (is_mixed && typed().all(DataType::is_numeric)).then_some(DataType::Float64)
     }
+}
+
+/// The type of a column with values of these types. `None` if DataFusion's choice is right.
+pub(super) fn column_type(types: &[DataType]) -> Option<DataType> {
+    common_number(types, Purpose::Column).or_else(|| common_type(types))
+}
+
+fn comparison_type(types: &[DataType]) -> Option<DataType> {
+    common_number(types, Purpose::Comparison).or_else(|| common_type(types))
 }
 
 /// The timestamp that holds the values of all these types.
@@ -77,11 +80,16 @@ impl Rewriter<'_> {
                 self.compare(vec![&mut between.expr, &mut between.low, &mut between.high])?
             }
             Expr::InList(list) => {
+                // PostgreSQL makes an array of several constants, so they become `REAL` beside one.
+                let is_array = list.list.len() > 1 && !list.list.iter().any(Expr::any_column_refs);
+                if is_array && self.type_of(&list.expr) == DataType::Float32 {
+                    self.combine([&mut *list.expr].into_iter().chain(&mut list.list).collect())?;
+                }
                 self.compare([&mut *list.expr].into_iter().chain(&mut list.list).collect())?;
                 [&mut *list.expr]
                     .into_iter()
                     .chain(&mut list.list)
-                    .try_for_each(|it| self.as_key(it))?;
+                    .try_for_each(|it| self.as_single_key(it))?;
             }
             Expr::Case(case) => {
                 let (conditions, results): (Vec<_>, Vec<_>) = case
@@ -93,22 +101,9 @@ impl Rewriter<'_> {
                     let mut compared =
                         Vec::from_iter([&mut **subject].into_iter().chain(conditions));
                     self.compare(compared.iter_mut().map(|it| &mut **it).collect())?;
-                    compared.into_iter().try_for_each(|it| self.as_key(it))?;
+                    compared.into_iter().try_for_each(|it| self.as_single_key(it))?;
                 }
                 self.combine(results.into_iter().chain(case.else_expr.as_deref_mut()).collect())?;
-            }
-            Expr::ScalarFunction(call)
-                if ["greatest", "least"].contains(&call.name())
-                    && call
-                        .args
-                        .iter()
-                        .any(|it| matches!(self.type_of(it), DataType::Interval(_))) =>
-            {
-                return Err(Error::invalid(format!(
-                    "{}() of intervals is not supported: use CASE",
-                    call.name()
-                ))
-                .into());
             }
             Expr::ScalarFunction(call)
                 if ["coalesce", "greatest", "least", "make_array", "nullif", "nvl"]
@@ -136,10 +131,11 @@ impl Rewriter<'_> {
                     )?;
                     subquery.subquery = Arc::new(LogicalPlan::Projection(named));
                 }
-                if let (Some(common), 2) = (common_type(&types), types.len()) {
+                if let (Some(common), 2) = (comparison_type(&types), types.len()) {
                     **expr = self.cast(take(expr), &common)?;
                     subquery.subquery = with_types(subquery.subquery.clone(), &[common])?;
                 }
+                self.compare_keys_with(expr, subquery)?;
             }
             // DataFusion does not convert a dictionary to the type of the pattern.
             Expr::Like(like) if like.pattern.any_column_refs() => {
@@ -154,10 +150,6 @@ impl Rewriter<'_> {
                     (call.fun.name(), &mut call.params.args[..])
                 {
                     self.combine(vec![value, default])?;
-                    let wider = type_union_coercion(&self.type_of(value), &self.type_of(default))
-                        .filter(DataType::is_decimal);
-                    *value =
-                        wider.iter().try_fold(take(value), |value, to| self.cast(value, to))?;
                 }
             }
             Expr::AggregateFunction(call)
@@ -184,51 +176,46 @@ impl Rewriter<'_> {
                         datafusion::logical_expr::ExprSchemable::get_type(key, side.schema())
                     };
                     if let Some(common) =
-                        common_type(&[type_in(&join.left, left)?, type_in(&join.right, right)?])
+                        comparison_type(&[type_in(&join.left, left)?, type_in(&join.right, right)?])
                     {
                         (*left, *right) =
                             (cast(take(left), common.clone()), cast(take(right), common));
                     }
+                    let types = [type_in(&join.left, left)?, type_in(&join.right, right)?];
+                    if types.iter().any(has_equal_forms) {
+                        *left = self.key_among(take(left), &types)?;
+                        *right = self.key_among(take(right), &types)?;
+                    }
                 }
             }
             LogicalPlan::Sort(sort) => self.order(&mut sort.expr)?,
-            LogicalPlan::Values(values) => {
-                let is_stale = |row: &Vec<Expr>| {
-                    row.iter()
-                        .zip(values.schema.fields())
-                        .any(|(it, field)| self.type_of(it) != *field.data_type())
-                };
-                if values.values.iter().any(is_stale) {
-                    return LogicalPlanBuilder::values(take(&mut values.values))?.build();
-                }
-            }
-            LogicalPlan::Union(union) => {
-                type_union_literals(&mut union.inputs)?;
-                let wider = |pair: (DataType, DataType)| {
-                    common_type(&[pair.0.clone(), pair.1.clone()])
-                        .or_else(|| type_union_coercion(&pair.0, &pair.1))
-                };
-                let first = types_of(&union.inputs[0]).collect();
-                let types = union.inputs.iter().try_fold(first, |types: Vec<_>, it| {
-                    types.into_iter().zip(types_of(it)).map(wider).collect()
-                });
-                if let Some(types) = types {
-                    let inputs =
-                        take(&mut union.inputs).into_iter().map(|it| with_types(it, &types));
-                    *union = Union::try_new_with_loose_types(inputs.collect::<Result<_>>()?)?;
-                }
-            }
             _ => {}
         }
         Ok(node)
     }
 
     fn order(&self, keys: &mut [Sort]) -> Result<()> {
-        keys.iter_mut().try_for_each(|it| self.as_key(&mut it.expr))
+        for key in keys {
+            // Arrow would apply `NULLS FIRST` to the fields too, where NULL is always the greatest value.
+            let moves_nulls = key.asc == key.nulls_first;
+            if moves_nulls && matches!(self.type_of(&key.expr), DataType::Struct(_)) {
+                key.expr = self.list_key(take(&mut key.expr))?;
+            }
+            self.as_key(&mut key.expr)?;
+        }
+        Ok(())
     }
 
     /// Gives equal values the same bytes.
     pub(super) fn as_key(&self, key: &mut Expr) -> Result<()> {
+        if self.type_of(key).is_list() {
+            *key = self.list_key(take(key))?;
+        }
+        self.as_single_key(key)
+    }
+
+    /// Leaves lists as they are, because their keys can be compared only once they have the same type.
+    fn as_single_key(&self, key: &mut Expr) -> Result<()> {
         match self.type_of(key) {
             DataType::Interval(_) => *key = self.call(Function::Convert, [take(key)], &LENGTH)?,
             float if float.is_floating() => {
@@ -251,7 +238,13 @@ impl Rewriter<'_> {
             {
                 (Function::Convert, LENGTH)
             }
-            _ => return self.combine(operands),
+            _ if types.iter().any(DataType::is_binary) => {
+                for literal in operands.into_iter().filter(|operand| text_of(operand).is_some()) {
+                    *literal = self.call(Function::Convert, [take(literal)], &DataType::Binary)?;
+                }
+                return Ok(());
+            }
+            _ => return self.unify(operands, comparison_type),
         };
         for (operand, found) in operands.into_iter().zip(&types).filter(|it| *it.1 != common) {
             if common == LENGTH && !is_span(found) {
@@ -262,26 +255,18 @@ impl Rewriter<'_> {
         Ok(())
     }
 
-    pub(super) fn combine(&self, mut operands: Vec<&mut Expr>) -> Result<()> {
-        if !operands.iter().any(|it| self.type_of(it).is_decimal()) {
-            self.type_literals(&mut operands);
-        } else {
-            for operand in &mut operands {
-                if let Some(exact) = as_decimal(operand) {
-                    **operand = exact;
-                }
-            }
-            // DataFusion rounds 0.06 - 0.01 to 15 places, which gives the 0.05 that the user means.
-            if operands
-                .iter()
-                .all(|it| !self.type_of(it).is_floating() || is_arithmetic_of_literals(it))
-            {
-                return Ok(());
-            }
-        }
-        if let Some(common) =
-            common_type(&Vec::from_iter(operands.iter().map(|it| self.type_of(it))))
-        {
+    /// Gives the values of one column their common type.
+    pub(super) fn combine(&self, operands: Vec<&mut Expr>) -> Result<()> {
+        self.unify(operands, column_type)
+    }
+
+    fn unify(
+        &self,
+        mut operands: Vec<&mut Expr>,
+        choose: fn(&[DataType]) -> Option<DataType>,
+    ) -> Result<()> {
+        self.type_literals(&mut operands);
+        if let Some(common) = choose(&Vec::from_iter(operands.iter().map(|it| self.type_of(it)))) {
             for operand in operands {
                 *operand = self.cast(take(operand), &common)?;
             }
@@ -290,33 +275,11 @@ impl Rewriter<'_> {
     }
 }
 
-/// A literal such as `19.99` or `'19.99'` with exactly its digits.
-pub(super) fn as_decimal(literal: &Expr) -> Option<Expr> {
-    let text = match literal.as_literal()? {
-        ScalarValue::Float64(value) => (*value)?.to_string(),
-        other => other.try_as_str()??.to_owned(),
-    };
-    let scale = text.split_once('.').map_or(0, |it| it.1.len());
-    let digits = Some(text.matches(|it: char| it.is_ascii_digit()).count())
-        .filter(|it| *it <= 38 && scale <= 18)?;
-    Some(lit(ScalarValue::Decimal128(
-        Some(text.replacen('.', "", 1).parse().ok()?),
-        digits as u8,
-        scale as i8,
-    )))
-}
-
-fn is_arithmetic_of_literals(expression: &Expr) -> bool {
-    let has_other =
-        expression.exists(|it| Ok(!matches!(it, Expr::Literal(..) | Expr::BinaryExpr(_))));
-    matches!((expression, has_other), (Expr::BinaryExpr(_), Ok(false)))
-}
-
-fn types_of(plan: &LogicalPlan) -> impl Iterator<Item = DataType> {
+pub(super) fn types_of(plan: &LogicalPlan) -> impl Iterator<Item = DataType> {
     plan.schema().fields().iter().map(|it| it.data_type().clone())
 }
 
-fn with_types(plan: Arc<LogicalPlan>, types: &[DataType]) -> Result<Arc<LogicalPlan>> {
+pub(super) fn with_types(plan: Arc<LogicalPlan>, types: &[DataType]) -> Result<Arc<LogicalPlan>> {
     if types_of(&plan).eq(types.iter().cloned()) {
         return Ok(plan);
     }

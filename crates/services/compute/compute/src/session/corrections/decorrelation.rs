@@ -12,6 +12,7 @@ mod joins;
 mod repeatable;
 mod simple;
 mod single_run;
+mod with_queries;
 
 use std::collections::HashMap;
 
@@ -25,6 +26,8 @@ use datafusion::logical_expr::{Expr, Filter, Join, JoinType, LogicalPlan, Subque
 use self::joins::OuterRows;
 use super::plans::{self, Names, has_node, has_part, unaliased};
 use crate::error::Error;
+use crate::session::complexity::too_complex;
+use crate::session::interruption::checkpoint;
 
 /// The operators in all copies of queries that one plan may have. Each level of subqueries can multiply them, and the
 /// optimizer visits each many times.
@@ -46,8 +49,10 @@ pub(super) fn decorrelate(
 ) -> Result<LogicalPlan> {
     plan.apply_with_subqueries(refuse_hidden_table)?;
     plan.apply_with_subqueries(refuse_outer_aggregate)?;
+    let plan = with_queries::make_repeatable(plan, names)?;
     let mut context = Context { options, names, copied_operators: 0 };
     let joined = plan.transform_up_with_subqueries(|node| {
+        checkpoint()?;
         let node = node.recompute_schema()?;
         context.correct(node).map(Transformed::yes)
     })?;
@@ -63,12 +68,10 @@ impl Context<'_> {
             Ok(TreeNodeRecursion::Continue)
         })?;
         if self.copied_operators > COPIED_OPERATORS_MAX {
-            let text = format!(
-                "the statement is too complex: its subqueries need more than {COPIED_OPERATORS_MAX} operators; write some as joins"
-            );
-            return Err(Error::invalid(text).into());
+            let reason = format!("its subqueries need more than {COPIED_OPERATORS_MAX} operators");
+            return Err(too_complex(reason, "write some as joins").into());
         }
-        Ok(())
+        Ok(checkpoint()?)
     }
 
     fn correct(&mut self, node: LogicalPlan) -> Result<LogicalPlan> {

@@ -65,7 +65,7 @@ pub(super) fn parts_of(call: &Expr) -> Option<(&str, &[Expr], bool)> {
 }
 
 /// A call of another aggregate with the same modifiers.
-fn similar(call: &Expr, function: Arc<AggregateUDF>, arguments: &[Expr]) -> Expr {
+pub(super) fn similar(call: &Expr, function: Arc<AggregateUDF>, arguments: &[Expr]) -> Expr {
     let mut similar = call.clone();
     match &mut similar {
         Expr::AggregateFunction(call) => {

@@ -18,7 +18,9 @@ use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_plan::aggregates::AggregateExec;
 use datafusion::physical_plan::empty::EmptyExec;
+use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::joins::{HashJoinExec, NestedLoopJoinExec, SortMergeJoinExec};
+use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::union::UnionExec;
 use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec};
 use datafusion::physical_plan::{
@@ -45,6 +47,36 @@ impl PhysicalOptimizerRule for ForgetProperties {
     fn schema_check(&self) -> bool {
         true
     }
+}
+
+/// Wraps DataFusion's rule that adds and moves sorts. That fails at some sorts whose keys are all constant, because they have no order.
+#[derive(Debug)]
+pub(super) struct SortConstants(pub(super) Arc<dyn PhysicalOptimizerRule + Send + Sync>);
+
+impl PhysicalOptimizerRule for SortConstants {
+    fn optimize(&self, plan: Plan, options: &ConfigOptions) -> Result<Plan> {
+        match self.0.optimize(plan.clone(), options) {
+            Err(error) if error.to_string().contains("SortExec should have output ordering") => {
+                self.0.optimize(plan.transform_up(hide_constants).data()?, options)
+            }
+            sorted => sorted,
+        }
+    }
+
+    fn name(&self) -> &str {
+        self.0.name()
+    }
+
+    fn schema_check(&self) -> bool {
+        self.0.schema_check()
+    }
+}
+
+fn hide_constants(node: Plan) -> Result<Transformed<Plan>> {
+    if !node.is::<FilterExec>() && !node.is::<ProjectionExec>() || !has_computed_values(&node) {
+        return Ok(Transformed::no(node));
+    }
+    behind_barrier(&node).map(Transformed::yes)
 }
 
 fn correct(node: Plan) -> Result<Transformed<Plan>> {

@@ -12,6 +12,9 @@ use datafusion::optimizer::push_down_filter::PushDownFilter;
 use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
 
 use super::{join_keys, plans, unique_keys};
+use crate::session::complexity::{check_merging, is_cheap_below};
+use crate::session::interruption::Interruptible;
+use crate::session::{conditionals, repeatable};
 
 type Rule = Arc<dyn OptimizerRule + Send + Sync>;
 
@@ -21,17 +24,25 @@ const BEFORE_EXTRACTION: Preparation =
     Preparation { name: "prepare_key_extraction", prepare: join_keys::before_extraction };
 const BEFORE_REORDERING: Preparation =
     Preparation { name: "prepare_join_reordering", prepare: join_keys::before_reordering };
+const BEFORE_SIMPLIFICATION: Preparation =
+    Preparation { name: "prepare_simplification", prepare: conditionals::before_simplification };
+const CHECK_MERGING: Preparation = Preparation { name: "check_merging", prepare: check_merging };
+const FIX_ROUNDING: Preparation =
+    Preparation { name: "fix_rounding", prepare: repeatable::fix_rounding };
 
 pub(super) fn rules() -> Vec<Rule> {
-    let mut rules: Vec<Rule> = Vec::new();
+    let mut rules = vec![FIX_ROUNDING.into_rule()];
     for rule in ballista_default_optimizer_rules() {
         match rule.name() {
-            "eliminate_duplicated_expr"
-            | "eliminate_join"
-            | "optimize_projections"
-            | "replace_distinct_aggregate" => rules.extend([FORGET_UNIQUE_KEYS.into_rule(), rule]),
+            "optimize_projections" => {
+                rules.extend([FORGET_UNIQUE_KEYS.into_rule(), CHECK_MERGING.into_rule(), rule])
+            }
+            "eliminate_duplicated_expr" | "eliminate_join" | "replace_distinct_aggregate" => {
+                rules.extend([FORGET_UNIQUE_KEYS.into_rule(), rule])
+            }
             "extract_equijoin_predicate" => rules.extend([BEFORE_EXTRACTION.into_rule(), rule]),
             "eliminate_cross_join" => rules.extend([BEFORE_REORDERING.into_rule(), rule]),
+            "simplify_expressions" => rules.extend([BEFORE_SIMPLIFICATION.into_rule(), rule]),
             "push_down_filter" => {
                 rules.push(Arc::new(CautiousPushdown));
                 // The keys that were put back for the reordering have now reached their joins.
@@ -41,7 +52,7 @@ pub(super) fn rules() -> Vec<Rule> {
             _ => rules.push(rule),
         }
     }
-    rules
+    rules.into_iter().map(|rule| Arc::new(Interruptible(rule)) as Rule).collect()
 }
 
 /// Changes each node of a plan before one of DataFusion's rules.
@@ -149,9 +160,13 @@ fn must_stay(condition: &Expr, input: &LogicalPlan) -> bool {
         LogicalPlan::Aggregate(aggregate) => {
             matches!(aggregate.group_expr[..], [] | [Expr::GroupingSet(_)])
                 || condition.is_volatile()
+                || !is_cheap_below(condition, &aggregate.schema, &aggregate.group_expr)
         }
         LogicalPlan::Distinct(_) | LogicalPlan::Unnest(_) | LogicalPlan::Window(_) => {
             condition.is_volatile()
+        }
+        LogicalPlan::Projection(projection) => {
+            !is_cheap_below(condition, &projection.schema, &projection.expr)
         }
         _ => false,
     }

@@ -1,48 +1,47 @@
-//! DataFusion's optimizer turns a constant regular expression into `LIKE` without escaping its backslashes, and `x ~ '.*'` into a
-//! test that is false for NULL. Its `LIKE` has no `ESCAPE` but the backslash.
+//! Gives the operators of patterns PostgreSQL's meaning.
+//!
+//! DataFusion's regular expressions are those of the `regex` crate. Its `LIKE` has no `ESCAPE` but the backslash, and its `ILIKE`
+//! takes more letters for equal than `lower` does.
 
 use std::mem::take;
 
-use datafusion::functions::expr_fn::regexp_replace;
-use datafusion::logical_expr::{BinaryExpr, Expr, Like, Operator, binary_expr, lit};
+use datafusion::logical_expr::{BinaryExpr, Expr, Like, Operator, lit};
 
-use super::times::text_of;
+use crate::session::functions::{REGEXP_LIKE, REGEXP_REPLACE, lower};
 
-pub(super) fn correct(mut expression: Expr) -> Expr {
-    use Operator::{RegexIMatch, RegexMatch, RegexNotIMatch, RegexNotMatch};
-    match &mut expression {
-        Expr::BinaryExpr(BinaryExpr {
-            op: RegexMatch | RegexIMatch | RegexNotMatch | RegexNotIMatch,
-            right: pattern,
-            ..
-        }) => protect(pattern),
-        Expr::ScalarFunction(call) if call.name() == "regexp_like" => {
-            call.args.iter_mut().skip(1).take(1).for_each(protect)
-        }
-        Expr::Like(like) => escape_with_backslash(like),
-        _ => {}
-    }
-    expression
-}
-
-/// Puts a pattern into a group, which the optimizer leaves alone.
-fn protect(pattern: &mut Expr) {
-    if let Some(text) = text_of(pattern) {
-        if text == ".*" || text.contains('\\') {
-            *pattern = lit(format!("({text})"));
-        }
-        return;
-    }
-    let is_computed = !matches!(pattern, Expr::Literal(..) | Expr::Placeholder(_));
-    if is_computed && !pattern.any_column_refs() {
-        let opened = binary_expr(lit("("), Operator::StringConcat, take(pattern));
-        *pattern = binary_expr(opened, Operator::StringConcat, lit(")"));
+pub(super) fn correct(expression: Expr) -> Expr {
+    use Operator::{
+        ILikeMatch, LikeMatch, NotILikeMatch, NotLikeMatch, RegexIMatch, RegexMatch,
+        RegexNotIMatch, RegexNotMatch,
+    };
+    match expression {
+        Expr::BinaryExpr(BinaryExpr { left, op, right }) => match op {
+            RegexMatch => REGEXP_LIKE.call([*left, *right]),
+            RegexIMatch => REGEXP_LIKE.call([*left, *right, lit("i")]),
+            RegexNotMatch => !REGEXP_LIKE.call([*left, *right]),
+            RegexNotIMatch => !REGEXP_LIKE.call([*left, *right, lit("i")]),
+            LikeMatch | NotLikeMatch => {
+                correct_like(Like::new(op == NotLikeMatch, left, right, None, false))
+            }
+            ILikeMatch | NotILikeMatch => {
+                correct_like(Like::new(op == NotILikeMatch, left, right, None, true))
+            }
+            _ => Expr::BinaryExpr(BinaryExpr { left, op, right }),
+        },
+        Expr::Like(like) => correct_like(like),
+        other => other,
     }
 }
 
-fn escape_with_backslash(like: &mut Like) {
-    let Some(escape) = like.escape_char.take_if(|escape| *escape != '\\') else { return };
-    let escaped = format!(r"{}(.)|(\\)", regex::escape(&escape.to_string()));
-    let pattern = take(&mut like.pattern);
-    *like.pattern = regexp_replace(*pattern, lit(escaped), lit(r"\${1}${2}"), Some(lit("gs")));
+fn correct_like(mut like: Like) -> Expr {
+    if let Some(escape) = like.escape_char.take_if(|escape| *escape != '\\') {
+        let escaped = format!(r"\U{:08X}(.)|(\\)", u32::from(escape));
+        let arguments = [take(&mut *like.pattern), lit(escaped), lit(r"\\\1\2"), lit("g")];
+        *like.pattern = REGEXP_REPLACE.call(arguments);
+    }
+    if take(&mut like.case_insensitive) {
+        *like.expr = lower(take(&mut like.expr));
+        *like.pattern = lower(take(&mut like.pattern));
+    }
+    Expr::Like(like)
 }

@@ -2,15 +2,19 @@
 
 use std::sync::Arc;
 
+use datafusion::arrow::datatypes::{DataType, Field};
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::common::{DFSchema, NullEquality};
 use datafusion::error::Result;
 use datafusion::functions_window::expr_fn::row_number;
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::{
-    Expr, ExprFunctionExt, Filter, Join, JoinConstraint, JoinType, LogicalPlan, Projection, Sort,
-    SortExpr, Window,
+    Cast, Expr, ExprFunctionExt, Filter, Join, JoinConstraint, JoinType, LogicalPlan, Projection,
+    Sort, SortExpr, Window,
 };
+
+use crate::session::complexity::{check_expansion, count_parts, is_link};
+use crate::session::interruption::checkpoint;
 
 /// Names the columns that corrections add to one plan.
 #[derive(Default)]
@@ -116,7 +120,8 @@ pub(super) fn with_input(node: LogicalPlan, input: LogicalPlan) -> Result<Logica
     replaced.data.recompute_schema()
 }
 
-/// Applies `change` to each part of a node's expressions, the innermost first. The node's columns keep their names.
+/// Applies `change` to each part of a node's expressions, the innermost first. The node's columns keep their names. Fails if
+/// copies of operands multiply an expression.
 pub(super) fn change_expressions(
     node: LogicalPlan,
     mut change: impl FnMut(Expr) -> Result<Expr>,
@@ -131,7 +136,16 @@ pub(super) fn change_expressions(
     );
     let mut change_whole = |expression: Expr| {
         let name = has_names.then(|| names.save(&expression));
-        let changed = expression.transform_up(|part| change(part).map(Transformed::yes))?;
+        let written = count_parts(&expression);
+        let changed = expression.transform_up(|part| {
+            checkpoint()?;
+            let may_be_copied = !is_link(&part);
+            let changed = change(part)?;
+            if may_be_copied {
+                check_expansion(written, count_parts(&changed))?;
+            }
+            Ok(Transformed::yes(changed))
+        })?;
         Ok(match name {
             Some(name) => changed.update_data(|expression| name.restore(expression)),
             None => changed,
@@ -142,6 +156,11 @@ pub(super) fn change_expressions(
         _ => change_whole(expression),
     });
     Ok(changed?.data)
+}
+
+/// A cast whose field has a name, by which a later step knows it.
+pub(super) fn named_cast(expression: Expr, name: &str, to: DataType) -> Expr {
+    Expr::Cast(Cast::new_from_field(Box::new(expression), Field::new(name, to, true).into()))
 }
 
 /// Whether a part of an expression passes a test.

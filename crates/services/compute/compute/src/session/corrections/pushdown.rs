@@ -11,7 +11,8 @@ use std::sync::Arc;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
 use datafusion::error::Result;
-use datafusion::physical_expr::expressions::Column;
+use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr::expressions::{CastExpr, Column};
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_optimizer::optimizer::PhysicalOptimizer;
 use datafusion::physical_plan::ExecutionPlan;
@@ -21,6 +22,8 @@ use datafusion::physical_plan::projection::{ProjectionExec, remove_unnecessary_p
 use datafusion::physical_plan::union::UnionExec;
 use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec};
 
+use crate::limits::PUSHED_PARTS_MAX;
+
 type Plan = Arc<dyn ExecutionPlan>;
 
 pub(super) fn confine(optimizer: &mut PhysicalOptimizer) {
@@ -29,13 +32,15 @@ pub(super) fn confine(optimizer: &mut PhysicalOptimizer) {
         if rule.name().starts_with("FilterPushdown") {
             *slot = Arc::new(Confined {
                 rule,
-                avoids: is_ambiguous,
+                avoids: |operator| is_ambiguous(operator) || multiplies_expressions(operator),
                 above: |it| Ok(Transformed::no(it)),
             });
         } else if rule.name() == "ProjectionPushdown" {
             *slot = Arc::new(Confined {
                 rule,
-                avoids: computes_above_filter,
+                avoids: |operator| {
+                    computes_above_filter(operator) || multiplies_expressions(operator)
+                },
                 above: remove_unnecessary_projections,
             });
         } else if rule.name() == "aggregate_statistics" {
@@ -96,6 +101,28 @@ pub(super) fn is_window(node: &Plan) -> bool {
 fn is_ambiguous(node: &Plan) -> bool {
     let (schema, mut names) = (node.schema(), HashSet::new());
     node.children().len() > 1 || !schema.fields().iter().all(|it| names.insert(it.name()))
+}
+
+/// Whether an expression that moves down from here could grow too much: each projection puts its expressions in place of columns.
+fn multiplies_expressions(mut node: &Plan) -> bool {
+    let mut growth = growth_at(node);
+    while (2..=PUSHED_PARTS_MAX).contains(&growth)
+        && let Some(input) = node.children().first()
+    {
+        node = input;
+        growth = growth.saturating_mul(growth_at(node));
+    }
+    growth > PUSHED_PARTS_MAX
+}
+
+/// The most columns and casts in one expression of a projection. DataFusion walks the operand of a cast twice.
+fn growth_at(node: &Plan) -> usize {
+    fn count(value: &Arc<dyn PhysicalExpr>) -> usize {
+        let own = usize::from(value.is::<Column>() || value.is::<CastExpr>());
+        own + value.children().into_iter().map(count).sum::<usize>()
+    }
+    let columns = node.downcast_ref::<ProjectionExec>().map_or(&[][..], ProjectionExec::expr);
+    columns.iter().map(|column| count(&column.expr)).fold(1, usize::max)
 }
 
 /// Adjacent projections are merged, and move as one.

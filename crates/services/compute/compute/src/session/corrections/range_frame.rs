@@ -101,5 +101,6 @@ impl Rewriter<'_> {
 fn lacks_range(key: &DataType) -> bool {
     key.is_temporal() && !is_point(key)
         || key.is_binary()
+        || key.is_list()
         || matches!(key, DataType::Struct(_) | DataType::Map(..))
 }

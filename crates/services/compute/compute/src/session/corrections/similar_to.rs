@@ -1,9 +1,10 @@
 //! DataFusion takes the pattern of `SIMILAR TO` for a regular expression. This translates it into one.
 
 use datafusion::error::Result;
-use datafusion::logical_expr::{Expr, Operator, binary_expr, lit};
+use datafusion::logical_expr::{Expr, lit};
 
 use crate::error::Error;
+use crate::session::functions::REGEXP_LIKE;
 
 pub(super) fn correct(expression: Expr) -> Result<Expr> {
     let Expr::SimilarTo(like) = expression else { return Ok(expression) };
@@ -24,9 +25,6 @@ pub(super) fn correct(expression: Expr) -> Result<Expr> {
             other => translated.push(other),
         }
     }
-    Ok(binary_expr(
-        *like.expr,
-        if like.negated { Operator::RegexNotMatch } else { Operator::RegexMatch },
-        lit(format!("(?s)^(?:{translated})$")),
-    ))
+    let matches = REGEXP_LIKE.call([*like.expr, lit(format!("^(?:{translated})$"))]);
+    Ok(if like.negated { !matches } else { matches })
 }

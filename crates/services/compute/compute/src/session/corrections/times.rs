@@ -1,31 +1,30 @@
 //! Replaces DataFusion's operators and functions of times, which ignore the session's zone and compute in nanoseconds.
 
+mod casts;
+
 use std::mem::take;
 
-use datafusion::arrow::datatypes::{DataType, Field, FieldRef, IntervalUnit, TimeUnit};
-use datafusion::common::{DFSchema, ScalarValue, plan_err};
+use datafusion::arrow::datatypes::{DataType, Field, FieldRef, TimeUnit};
+use datafusion::common::{DFSchema, plan_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult, RawBinaryExpr, TypePlanner};
 use datafusion::logical_expr::{
-    BinaryExpr, Cast, ColumnarValue, Expr, ExprSchemable, Operator, ScalarFunctionArgs,
-    ScalarUDFImpl, Signature, Volatility, cast, lit,
+    BinaryExpr, ColumnarValue, Expr, ExprSchemable, Operator, ScalarFunctionArgs, ScalarUDFImpl,
+    Signature, Volatility, cast, lit,
 };
-use datafusion::sql::sqlparser::ast::{self, BinaryOperator, TimezoneInfo};
+use datafusion::sql::sqlparser::ast::{self, BinaryOperator};
 
 use super::common_type::timestamp_for;
+use super::numbers;
 use super::numeric_origin::WRITTEN_INTEGER;
 use super::rewriter::Rewriter;
-use crate::error::Error;
-use crate::session::functions::Function;
-use crate::time::{self, Zone, instant_type, is_instant, is_point, is_span};
+use crate::session::functions::{Function, truncated_type};
+use crate::time::{
+    self, INTERVAL, Zone, instant_type, is_instant, is_point, is_span, is_time_of_day,
+};
 
-const INTERVAL: DataType = DataType::Interval(IntervalUnit::MonthDayNano);
-
-/// The name of the field in a cast to a `TIMESTAMP` without a precision.
-const PLAIN_TIMESTAMP: &str = "timestamp";
-
-/// Gives `TIMESTAMP` microseconds, marks the casts to integers, and plans the products of intervals and numbers.
+/// Gives `TIMESTAMP` microseconds, marks written casts, and plans the operators of intervals.
 #[derive(Debug)]
 pub(super) struct Planner;
 
@@ -34,24 +33,9 @@ impl TypePlanner for Planner {
         if let Some(integer) = integer_type(written) {
             return Ok(Some(Field::new(WRITTEN_INTEGER, integer, true).into()));
         }
-        let ast::DataType::Timestamp(precision, zone) = written else { return Ok(None) };
-        let (name, unit) = match precision {
-            None => (PLAIN_TIMESTAMP, TimeUnit::Microsecond),
-            Some(0) => ("", TimeUnit::Second),
-            Some(3) => ("", TimeUnit::Millisecond),
-            Some(6) => ("", TimeUnit::Microsecond),
-            Some(9) => ("", TimeUnit::Nanosecond),
-            Some(_) => return Ok(None),
-        };
-        let has_zone = matches!(zone, TimezoneInfo::Tz | TimezoneInfo::WithTimeZone);
-        Ok(Some(
-            Field::new(
-                name,
-                if has_zone { instant_type(unit) } else { DataType::Timestamp(unit, None) },
-                true,
-            )
-            .into(),
-        ))
+        Ok(casts::marked_field(written)
+            .map(FieldRef::new)
+            .or_else(|| numbers::written_type(written)))
     }
 }
 
@@ -69,9 +53,10 @@ fn integer_type(written: &ast::DataType) -> Option<DataType> {
 impl ExprPlanner for Planner {
     fn plan_binary_op(
         &self,
-        raw: RawBinaryExpr,
+        mut raw: RawBinaryExpr,
         schema: &DFSchema,
     ) -> Result<PlannerResult<RawBinaryExpr>> {
+        type_operands(&mut raw, schema);
         let scales = |span: &Expr, by: &Expr| {
             span.get_type(schema).is_ok_and(|it| is_span(&it))
                 && by.get_type(schema).is_ok_and(|it| it.is_numeric())
@@ -90,6 +75,39 @@ impl ExprPlanner for Planner {
         };
         Function::ScaleInterval.call(arguments, &Zone::UTC, &INTERVAL).map(PlannerResult::Planned)
     }
+}
+
+/// Gives a quoted literal beside a time its type, and makes a timestamp of a date beside an interval. DataFusion needs both to
+/// plan what surrounds the operator.
+fn type_operands(raw: &mut RawBinaryExpr, schema: &DFSchema) {
+    use BinaryOperator::{Eq, Gt, GtEq, Lt, LtEq, Minus, NotEq, Plus};
+    let is_sum = matches!(raw.op, Plus | Minus);
+    let has_literal = text_of(&raw.left).is_some() || text_of(&raw.right).is_some();
+    if !(is_sum || has_literal && matches!(raw.op, Eq | NotEq | Lt | LtEq | Gt | GtEq)) {
+        return;
+    }
+    // The left operand may be a long chain, whose type is expensive to find.
+    let Ok(right) = raw.right.get_type(schema) else { return };
+    if !right.is_temporal() && !has_literal {
+        return;
+    }
+    let Ok(left) = raw.left.get_type(schema) else { return };
+    for (operand, own, other) in [(&mut raw.left, &left, &right), (&mut raw.right, &right, &left)] {
+        let wanted = match (text_of(operand), &raw.op) {
+            (Some(_), _) if is_span(other) => INTERVAL,
+            (Some(_), Plus) if other.is_temporal() => INTERVAL,
+            (Some(_), Minus) if other.is_temporal() => other.clone(),
+            _ if is_sum && is_date(own) && is_span(other) => {
+                timestamp_for(std::slice::from_ref(own))
+            }
+            _ => continue,
+        };
+        *operand = cast(take(operand), wanted);
+    }
+}
+
+fn is_date(data_type: &DataType) -> bool {
+    matches!(data_type, DataType::Date32 | DataType::Date64)
 }
 
 /// `timezone(zone, time)`, which stands for `time AT TIME ZONE zone` until the session's zone is known.
@@ -112,6 +130,9 @@ impl ScalarUDFImpl for AtZone {
     }
 
     fn return_type(&self, types: &[DataType]) -> Result<DataType> {
+        if matches!(types[1], DataType::Time32(_) | DataType::Time64(_)) {
+            return plan_err!("AT TIME ZONE of a TIME is not supported: add a date to it first");
+        }
         Ok(with_zone(&types[1], matches!(types[1], DataType::Timestamp(_, None))))
     }
 
@@ -150,17 +171,7 @@ impl Rewriter<'_> {
             Expr::ScalarFunction(mut call) => {
                 Ok(self.function_of_time(&mut call)?.unwrap_or(Expr::ScalarFunction(call)))
             }
-            Expr::Cast(Cast { expr, field }) if field.name() == PLAIN_TIMESTAMP => {
-                match (text_of(&expr).map(time::parse), field.data_type()) {
-                    (Some(Ok((time, _))), DataType::Timestamp(_, label)) if time % 1000 != 0 => {
-                        Ok(cast(*expr, DataType::Timestamp(TimeUnit::Nanosecond, label.clone())))
-                    }
-                    (_, to) if self.type_of(&expr).is_numeric() => {
-                        self.call(Function::Convert, [*expr], to)
-                    }
-                    (_, to) => Ok(cast(*expr, to.clone())),
-                }
-            }
+            Expr::Cast(_) | Expr::TryCast(_) => self.correct_written_cast(expression),
             other => Ok(other),
         }
     }
@@ -170,16 +181,18 @@ impl Rewriter<'_> {
             std::mem::swap(&mut left, &mut right);
         }
         let (point, step) = (self.type_of(&left), self.type_of(&right));
-        let is_date = matches!(point, DataType::Date32 | DataType::Date64);
-        let is_whole_days = step.is_integer()
-            || matches!(right.as_literal(), Some(ScalarValue::IntervalMonthDayNano(Some(it))) if it.nanoseconds == 0);
         let function =
             if op == Operator::Plus { Function::AddTime } else { Function::SubtractTime };
-        if is_date && is_whole_days {
+        if is_date(&point) && step.is_integer() {
             return self.call(function, [*left, *right], &point);
         }
         if is_point(&point) && step.is_temporal() && !is_point(&step) {
             return self.call(function, [*left, *right], &timestamp_for(&[point]));
+        }
+        // The hours of two differences add up without becoming days.
+        if is_span(&point) && is_span(&step) {
+            *left = self.cast(take(&mut left), &INTERVAL)?;
+            *right = self.cast(take(&mut right), &INTERVAL)?;
         }
         if is_point(&point) {
             self.combine(vec![&mut left, &mut right])?;
@@ -197,46 +210,92 @@ impl Rewriter<'_> {
         let instant = instant_type(TimeUnit::Microsecond);
         let replaced = match (call.func.name(), &mut call.args[..]) {
             // Without a zone in the session, DataFusion's has no label, and is in UTC.
-            ("now", []) => self.call(Function::Convert, [Expr::ScalarFunction(call.clone())], &instant),
-            ("to_timestamp", [seconds]) if self.type_of(seconds).is_numeric() => self.call(Function::Convert, [take(seconds)], &instant),
+            ("now", []) => {
+                self.call(Function::Convert, [Expr::ScalarFunction(call.clone())], &instant)
+            }
+            ("to_timestamp", [seconds]) if self.type_of(seconds).is_numeric() => {
+                self.call(Function::Convert, [take(seconds)], &instant)
+            }
+            // Beside an instant, and for two dates, PostgreSQL moves a time that the zone skips.
+            ("age", [end, start]) if is_time(end) && is_time(start) => {
+                let types = [self.type_of(end), self.type_of(start)];
+                if types.iter().any(is_instant) || types.iter().all(|it| *it == DataType::Date32) {
+                    for time in [end, start] {
+                        *time = zoned(time, true)?;
+                    }
+                }
+                return Ok(None);
+            }
             ("timezone", [zone, time]) if is_time(time) => {
                 let is_local = matches!(self.type_of(time), DataType::Timestamp(_, None));
                 let result = with_zone(&self.type_of(time), is_local);
                 self.call(Function::AtZone, [take(zone), zoned(time, !is_local)?], &result)
             }
             ("date_trunc", [unit, time]) if is_time(time) => {
-                let result = timestamp_for(&[self.type_of(time)]);
-                self.call(Function::Truncate, [take(unit), self.cast(take(time), &result)?], &result)
+                let result = match self.type_of(time) {
+                    date if is_date(&date) => truncated_type(&date),
+                    other => timestamp_for(&[other]),
+                };
+                self.call(
+                    Function::Truncate,
+                    [take(unit), self.cast(take(time), &result)?],
+                    &result,
+                )
+            }
+            // DataFusion steps through the days of the zone in the type.
+            ("generate_series", [start, stop, _]) if is_point(&self.type_of(start)) => {
+                let series =
+                    time::series_type(&[self.type_of(start), self.type_of(stop)], self.zone);
+                *start = self.cast(take(start), &series)?;
+                *stop = self.cast(take(stop), &series)?;
+                return Ok(None);
             }
             ("date_bin", [stride, time, origin @ ..]) if is_time(time) => {
                 let result = timestamp_for(&[self.type_of(time)]);
-                let origin = origin.first_mut().map_or(Ok(lit(0)), |it| zoned(it, is_instant(&result)))?;
-                self.call(Function::Bin, [self.cast(take(stride), &INTERVAL)?, self.cast(take(time), &result)?, origin], &result)
+                let origin =
+                    origin.first_mut().map_or(Ok(lit(0)), |it| zoned(it, is_instant(&result)))?;
+                self.call(
+                    Function::Bin,
+                    [self.cast(take(stride), &INTERVAL)?, self.cast(take(time), &result)?, origin],
+                    &result,
+                )
             }
             ("date_part", [part, time]) => {
                 let is_epoch = field_name(part).as_deref() == Some("epoch");
                 match self.type_of(time) {
-                    found if is_epoch && found.is_temporal() => return self.call(Function::Epoch, [take(time)], &DataType::Float64).map(Some),
+                    found if is_epoch && found.is_temporal() => {
+                        return self
+                            .call(Function::Epoch, [take(time)], &DataType::Float64)
+                            .map(Some);
+                    }
                     DataType::Duration(_) => *time = cast(take(time), INTERVAL),
                     DataType::Timestamp(_, Some(_)) => *time = zoned(time, false)?,
                     _ => {}
                 }
                 return Ok(None);
             }
-            ("to_char", [time, pattern]) if is_time(time) || matches!(self.type_of(time), DataType::Time32(_) | DataType::Time64(_)) => {
-                let time = if self.type_of(time).is_string() { zoned(time, false)? } else { take(time) };
+            ("to_char", [time, pattern])
+                if is_time(time) || is_time_of_day(&self.type_of(time)) =>
+            {
+                let time = match self.type_of(time) {
+                    text if text.is_string() => zoned(time, false)?,
+                    date if is_date(&date) => zoned(time, true)?,
+                    _ => take(time),
+                };
                 self.call(Function::Format, [time, take(pattern)], &DataType::Utf8)
             }
-            ("to_char", [_, pattern]) if !matches!(text_of(pattern), Some("pretty" | "ISO8601")) => {
-                Err(Error::invalid("to_char() of an interval or a number is not supported: use extract(), round() or a cast").into())
+            ("to_date", [time]) if is_instant(&self.type_of(time)) => {
+                self.cast(take(time), &DataType::Date32)
             }
-            ("to_date", [time]) if is_instant(&self.type_of(time)) => self.cast(take(time), &DataType::Date32),
             // DataFusion rounds the times before 1970 up.
             ("to_unixtime", [time]) if is_point(&self.type_of(time)) => {
                 let seconds = in_unit(&self.type_of(time), TimeUnit::Second);
                 Ok(cast(self.cast(take(time), &seconds)?, DataType::Int64))
             }
-            (name @ ("to_timestamp_seconds" | "to_timestamp_millis" | "to_timestamp_micros"), [time]) if is_point(&self.type_of(time)) => {
+            (
+                name @ ("to_timestamp_seconds" | "to_timestamp_millis" | "to_timestamp_micros"),
+                [time],
+            ) if is_point(&self.type_of(time)) => {
                 let unit = match name {
                     "to_timestamp_seconds" => TimeUnit::Second,
                     "to_timestamp_millis" => TimeUnit::Millisecond,
@@ -246,10 +305,14 @@ impl Rewriter<'_> {
                 *time = self.cast(take(time), &coarser)?;
                 return Ok(None);
             }
-            ("to_time", [time]) if is_instant(&self.type_of(time)) => self.cast(take(time), &DataType::Time64(TimeUnit::Nanosecond)),
+            ("to_time", [time]) if is_instant(&self.type_of(time)) => {
+                self.cast(take(time), &DataType::Time64(TimeUnit::Nanosecond))
+            }
             ("to_local_time", [time]) if is_instant(&self.type_of(time)) => zoned(time, false),
             (name @ ("to_date" | "to_timestamp"), [text, pattern]) => {
-                let Some(pattern) = text_of(pattern).filter(|it| !it.contains('%')) else { return Ok(None) };
+                let Some(pattern) = text_of(pattern).filter(|it| !it.contains('%')) else {
+                    return Ok(None);
+                };
                 let result = if name == "to_date" { DataType::Date32 } else { instant };
                 self.call(Function::Parse, [take(text), lit(time::to_strftime(pattern)?)], &result)
             }

@@ -12,17 +12,21 @@ use datafusion::logical_expr::planner::{
 use datafusion::logical_expr::{Distinct, LogicalPlan};
 use datafusion::sql::sqlparser::ast::TableFactor;
 
-/// Hides the dependencies of each table in `FROM` while a statement is planned. Otherwise DataFusion adds all columns that seem to
-/// depend on a `GROUP BY` to it.
+use crate::session::complexity::check_repetitions;
+
+/// Checks the size of each table in `FROM` while a statement is planned, and hides its dependencies. Otherwise DataFusion adds all
+/// columns that seem to depend on a `GROUP BY` to it.
 #[derive(Debug)]
-pub(crate) struct WithoutUniqueKeys;
+pub(crate) struct TablePlanner {
+    pub(crate) keeps_unique_keys: bool,
+}
 
 thread_local! {
     /// Whether the next call of the planner comes from the planner itself, which asks for DataFusion's own plan of a table.
     static IS_DELEGATING: Cell<bool> = const { Cell::new(false) };
 }
 
-impl RelationPlanner for WithoutUniqueKeys {
+impl RelationPlanner for TablePlanner {
     fn plan_relation(
         &self,
         relation: TableFactor,
@@ -35,7 +39,8 @@ impl RelationPlanner for WithoutUniqueKeys {
         let planned = context.plan(relation);
         IS_DELEGATING.set(false);
         let mut plan = planned?;
-        if !plan.schema().functional_dependencies().is_empty() {
+        check_repetitions(&plan)?;
+        if !self.keeps_unique_keys && !plan.schema().functional_dependencies().is_empty() {
             plan = plan.transform_up_with_subqueries(forget)?.data;
         }
         Ok(RelationPlanning::Planned(PlannedRelation::new(plan, None).into()))

@@ -8,11 +8,11 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::error::Result;
 use datafusion::logical_expr::{Expr, LogicalPlan, lit};
 
-use super::common_type::as_decimal;
+use super::numbers::exact_literal;
 use super::plans::{pin_name, unaliased, unaliased_mut};
 use super::rewriter::Rewriter;
 
-fn is_quoted(expression: &Expr) -> bool {
+pub(super) fn is_quoted(expression: &Expr) -> bool {
     let text = unaliased(expression).as_literal().and_then(|value| value.try_as_str());
     text.is_some()
 }
@@ -22,14 +22,14 @@ fn converted(literal: &Expr, other: &DataType) -> Option<Expr> {
     let text = unaliased(literal).as_literal()?;
     let candidates = match other {
         DataType::Boolean => vec![DataType::Boolean],
-        _ if other.is_integer() => vec![other.clone(), DataType::Int64, DataType::Float64],
+        _ if other.is_integer() => vec![other.clone(), DataType::Int64],
         _ if other.is_floating() => vec![other.clone()],
-        _ if other.is_decimal() => return as_decimal(unaliased(literal)),
+        _ if other.is_decimal() => Vec::new(),
         _ => return None,
     };
     let strictly = CastOptions { safe: false, ..CastOptions::default() };
-    let value = candidates.iter().find_map(|to| text.cast_to_with_options(to, &strictly).ok())?;
-    Some(lit(value))
+    let value = candidates.iter().find_map(|to| text.cast_to_with_options(to, &strictly).ok());
+    value.map(lit).or_else(|| exact_literal(unaliased(literal)).filter(|_| other.is_numeric()))
 }
 
 /// Converts all quoted literals among values that are combined, or none.
@@ -82,11 +82,11 @@ pub(super) fn type_union_literals(inputs: &mut [Arc<LogicalPlan>]) -> Result<()>
     Ok(())
 }
 
-fn has_literal(input: &LogicalPlan, position: usize) -> bool {
+pub(super) fn has_literal(input: &LogicalPlan, position: usize) -> bool {
     matches!(input, LogicalPlan::Projection(projection) if is_quoted(&projection.expr[position]))
 }
 
-fn literal_at(input: &mut Arc<LogicalPlan>, position: usize) -> &mut Expr {
+pub(super) fn literal_at(input: &mut Arc<LogicalPlan>, position: usize) -> &mut Expr {
     let LogicalPlan::Projection(projection) = Arc::make_mut(input) else {
         unreachable!("only a select list has literals");
     };

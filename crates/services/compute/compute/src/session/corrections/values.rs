@@ -12,26 +12,13 @@ use datafusion::logical_expr::{
 };
 
 use super::rewriter::Rewriter;
-use crate::session::functions::Function;
-use crate::time::{is_instant, is_point, is_span};
+use crate::session::functions::{Function, converts, has_own_text};
+use crate::time::{is_point, is_span};
 
 impl Rewriter<'_> {
     /// Before DataFusion chooses types: it would compute with an integer and a `REAL` in seven digits, and with short decimals in 9
     /// or 18.
     pub(super) fn widen_operands(&self, mut expression: Expr) -> Result<Expr> {
-        // Behind a cast, the digits would not decide the scale of the result.
-        if let Expr::ScalarFunction(call) = &mut expression
-            && let ("round", [_, Expr::Literal(digits, _)]) = (call.func.name(), &mut call.args[..])
-        {
-            *digits = digits.cast_to(&DataType::Int32)?;
-        }
-        // Rounding 9.5 up needs one more digit.
-        if let Expr::ScalarFunction(call) = &mut expression
-            && let ("ceil" | "floor", [number]) = (call.func.name(), &mut call.args[..])
-            && let DataType::Decimal128(_, scale) = self.type_of(number)
-        {
-            *number = self.cast(std::mem::take(number), &DataType::Decimal128(38, scale))?;
-        }
         if let Expr::BinaryExpr(BinaryExpr { left, op, right }) = &mut expression
             && op.is_numerical_operators()
         {
@@ -53,6 +40,7 @@ impl Rewriter<'_> {
     }
 
     pub(super) fn correct_value(&self, expression: Expr) -> Result<Expr> {
+        let expression = self.compare_lists(expression)?;
         let computes = match &expression {
             Expr::BinaryExpr(binary) => binary.op.is_numerical_operators(),
             Expr::Negative(_) | Expr::Cast(_) | Expr::TryCast(_) => true,
@@ -65,7 +53,7 @@ impl Rewriter<'_> {
         let result = self.type_of(&expression);
         let is_widest = matches!(result, DataType::Decimal128(38, _) | DataType::Decimal256(76, _));
         let may_overflow = |operand: &Expr| {
-            (result.is_integer() || is_span(&result) || is_widest)
+            (result.is_integer() || result.is_floating() || is_span(&result) || is_widest)
                 && !matches!(self.type_of(operand), DataType::Date32 | DataType::Date64)
         };
         match expression {
@@ -108,14 +96,10 @@ impl Rewriter<'_> {
             {
                 Function::Multiply.chain(self.plain(*left), self.plain(*right), self.zone, &result)
             }
-            // One check for NaN at the end of a chain suffices.
-            Expr::BinaryExpr(mut binary) if result.is_floating() => {
-                if let (Some(Function::UnifyNans), Expr::ScalarFunction(call)) =
-                    (Function::of(&binary.left), &mut *binary.left)
-                {
-                    *binary.left = call.args.swap_remove(0);
-                }
-                self.call(Function::UnifyNans, [Expr::BinaryExpr(binary)], &result)
+            Expr::BinaryExpr(BinaryExpr { left, op: Operator::Divide, right })
+                if result.is_floating() =>
+            {
+                Function::Divide.chain(self.plain(*left), self.plain(*right), self.zone, &result)
             }
             _ if is_widest => self.call(Function::CheckPrecision, [expression], &result),
             _ if result.is_floating() => self.call(Function::UnifyNans, [expression], &result),
@@ -167,13 +151,20 @@ fn needs_own_cast(from: &DataType, to: &DataType) -> bool {
     };
     match (from, to) {
         _ if from == to => false,
+        _ if converts(from, to) => true,
+        (DataType::Float64, DataType::Float32) => true,
         (DataType::List(from), DataType::List(to)) => {
             needs_own_cast(from.data_type(), to.data_type())
         }
         (Timestamp(unit, Some(_)), Timestamp(other, Some(_))) => unit != other,
         (Timestamp(..), Time32(_) | Time64(_)) | (Duration(_), Interval(_)) => true,
+        (Interval(_), Duration(_) | Time64(_))
+        | (Duration(_), Time64(_))
+        | (Time32(_) | Time64(_), Interval(_)) => true,
+        (text, Interval(_) | Time32(_) | Time64(_) | DataType::List(_)) if text.is_string() => true,
         _ if is_point(to) => is_point(from) || from.is_string(),
-        _ if to.is_string() => is_instant(from),
+        // DataFusion also casts bytes for `LIKE`. Only a written cast prints them in hexadecimal form.
+        _ if to.is_string() => has_own_text(from) && !from.is_binary(),
         _ => scale(to)
             .is_some_and(|to| from.is_floating() || scale(from).is_some_and(|from| from > to)),
     }

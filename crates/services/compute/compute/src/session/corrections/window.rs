@@ -1,12 +1,10 @@
 //! The encoded form of a window function lacks its `FILTER`, its `IGNORE NULLS`, and whether the optimizer has reversed it. This
 //! moves the first into the argument and the second into the function's name, and prevents the third where it matters.
 
-use std::ops::Range;
 use std::sync::Arc;
 
 use datafusion::arrow::array::ArrayRef;
 use datafusion::arrow::datatypes::{DataType, FieldRef};
-use datafusion::common::ScalarValue;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::error::Result;
 use datafusion::execution::{FunctionRegistry, SessionState};
@@ -158,14 +156,5 @@ struct WholePartition(Box<dyn PartitionEvaluator>);
 impl PartitionEvaluator for WholePartition {
     fn evaluate_all(&mut self, values: &[ArrayRef], rows: usize) -> Result<ArrayRef> {
         self.0.evaluate_all(values, rows)
-    }
-
-    /// The plans of an older release go row by row.
-    fn evaluate(&mut self, values: &[ArrayRef], range: &Range<usize>) -> Result<ScalarValue> {
-        self.0.evaluate(values, range)
-    }
-
-    fn get_range(&self, row: usize, rows: usize) -> Result<Range<usize>> {
-        self.0.get_range(row, rows)
     }
 }

@@ -1,5 +1,4 @@
-//! Wraps some of DataFusion's aggregates. They keep their names and their partial results, so that executors of the previous release
-//! can take part in a plan.
+//! Wraps some of DataFusion's aggregates, under their names.
 //!
 //! Over a moving frame, DataFusion takes back each row that leaves. Some aggregates cannot do that, `bit_xor` forgets that a frame
 //! has only NULLs, and the statistics keep the rounding errors of rows that have left. These compute each frame anew, as PostgreSQL
@@ -58,7 +57,6 @@ struct Wrapper {
 }
 
 impl Wrapper {
-    /// The plans of an older release also have percentiles of other types.
     fn is_own_percentile(&self, call: &AccumulatorArgs) -> bool {
         self.name() == "percentile_cont" && call.expr_fields[0].data_type() == &DataType::Float64
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
-    ArrayRef, ArrowPrimitiveType, AsArray, Decimal128Array, Decimal256Array,
+    ArrayRef, ArrowPrimitiveType, AsArray, Datum, Decimal128Array, Decimal256Array,
     IntervalMonthDayNanoArray, PrimitiveArray,
 };
 use datafusion::arrow::compute::kernels::numeric;
@@ -12,11 +12,13 @@ use datafusion::arrow::datatypes::{
 };
 use datafusion::arrow::error::ArrowError;
 use datafusion::common::utils::normalize_float_zero;
-use datafusion::error::Result;
+use datafusion::error::{DataFusionError, Result};
+use datafusion::logical_expr::Operator;
 
-use super::Call;
 use super::conversion::strictly;
+use super::{Call, decimals, floats};
 use crate::error::Error;
+use crate::numeric::NUMERIC;
 use crate::time::{self, Span};
 
 /// The bits of an encoded interval for its nanoseconds, and then for its days. Each has 40 to spare for a sum.
@@ -24,16 +26,42 @@ const NANOS_BITS: u8 = 104;
 const DAYS_BITS: u8 = 72;
 
 pub(super) fn add(call: &Call) -> Result<ArrayRef> {
-    checked(call, numeric::add(&call.arguments[0], &call.arguments[1]))
+    apply(call, Operator::Plus, numeric::add)
 }
 
 pub(super) fn subtract(call: &Call) -> Result<ArrayRef> {
-    checked(call, numeric::sub(&call.arguments[0], &call.arguments[1]))
+    apply(call, Operator::Minus, numeric::sub)
 }
 
 pub(super) fn multiply(call: &Call) -> Result<ArrayRef> {
-    small_product(call)
-        .map_or_else(|| checked(call, numeric::mul(&call.arguments[0], &call.arguments[1])), Ok)
+    if call.result == NUMERIC {
+        return decimals::multiply(call);
+    }
+    small_product(call).map_or_else(|| apply(call, Operator::Multiply, numeric::mul), Ok)
+}
+
+pub(super) fn divide(call: &Call) -> Result<ArrayRef> {
+    if call.result == NUMERIC {
+        return decimals::divide(call);
+    }
+    apply(call, Operator::Divide, numeric::div)
+}
+
+type ArrowOperator = fn(&dyn Datum, &dyn Datum) -> Result<ArrayRef, ArrowError>;
+
+fn apply(call: &Call, operator: Operator, compute: ArrowOperator) -> Result<ArrayRef> {
+    let operand = |position: usize| {
+        let mut operand = call.arguments[position].clone();
+        if call.result == NUMERIC {
+            operand.values = strictly(&operand.values, &NUMERIC)?;
+        }
+        Ok::<_, DataFusionError>(operand)
+    };
+    let results = compute(&operand(0)?, &operand(1)?);
+    if call.result.is_floating() {
+        return floats::checked(call, operator, results?);
+    }
+    checked(call, results)
 }
 
 /// The product of two columns of decimals whose values fit into 64 bits. It has at most 38 digits, and needs no check.
@@ -53,7 +81,7 @@ fn small_product(call: &Call) -> Option<ArrayRef> {
 }
 
 pub(super) fn negate(call: &Call) -> Result<ArrayRef> {
-    checked(call, numeric::neg(&call.arguments[0].values))
+    Ok(with_unified_nans(&checked(call, numeric::neg(&call.arguments[0].values))?))
 }
 
 pub(super) fn check_precision(call: &Call) -> Result<ArrayRef> {
@@ -79,22 +107,21 @@ fn checked(call: &Call, computed: Result<ArrayRef, ArrowError>) -> Result<ArrayR
 }
 
 fn overflow(data_type: &DataType) -> Error {
-    let (name, wider) = match data_type {
-        DataType::Decimal128(digits, scale) | DataType::Decimal256(digits, scale) => {
-            (format!("DECIMAL({digits}, {scale})"), "DOUBLE")
-        }
+    let bits = match data_type {
+        decimal if decimal.is_decimal() => return crate::numeric::overflow(),
         other if other.is_temporal() => return time::out_of_range(),
-        other => (
-            format!("an integer of {} bits", 8 * other.primitive_width().unwrap_or(0)),
-            "BIGINT or DECIMAL(38, 0)",
-        ),
+        other => 8 * other.primitive_width().unwrap_or(0),
     };
     Error::invalid(format!(
-        "numeric overflow: a result is out of range for {name}; cast an operand to a wider type, such as {wider}"
+        "numeric overflow: a result is out of range for an integer of {bits} bits; cast an operand to a wider type, such as BIGINT or NUMERIC"
     ))
 }
 
 pub(super) fn unify_nans(call: &Call) -> Result<ArrayRef> {
+    Ok(with_unified_nans(&call.arguments[0].values))
+}
+
+pub(super) fn with_unified_nans(values: &ArrayRef) -> ArrayRef {
     fn unified<T: ArrowPrimitiveType>(
         values: &PrimitiveArray<T>,
         is_nan: impl Fn(T::Native) -> bool,
@@ -108,12 +135,11 @@ pub(super) fn unify_nans(call: &Call) -> Result<ArrayRef> {
             values.clone()
         })
     }
-    let values = &call.arguments[0].values;
-    Ok(match values.data_type() {
+    match values.data_type() {
         DataType::Float64 => unified::<Float64Type>(values.as_primitive(), f64::is_nan, f64::NAN),
         DataType::Float32 => unified::<Float32Type>(values.as_primitive(), f32::is_nan, f32::NAN),
         _ => values.clone(),
-    })
+    }
 }
 
 pub(super) fn unify_zeros(call: &Call) -> Result<ArrayRef> {
@@ -142,7 +168,7 @@ pub(super) fn encode(call: &Call) -> Result<ArrayRef> {
                 values.as_primitive::<Decimal128Type>().unary(i256::from_i128);
             Ok(Arc::new(wide.with_data_type(call.result.clone())))
         }
-        (DataType::Int64 | DataType::Duration(_), DataType::Decimal128(..)) => {
+        (DataType::Int32 | DataType::Int64, DataType::Decimal128(..)) => {
             let wide: Decimal128Array =
                 strictly(values, &DataType::Int64)?.as_primitive::<Int64Type>().unary(i128::from);
             Ok(Arc::new(wide.with_data_type(call.result.clone())))
@@ -155,6 +181,10 @@ pub(super) fn encode(call: &Call) -> Result<ArrayRef> {
                     .unary::<_, Int64Type>(|it| ordered(it.to_bits().cast_signed())),
             ))
         }
+        (DataType::Decimal256(..), _) => strictly(values, &call.result).map_err(|_| {
+            let text = "numeric overflow: a sum of such large numbers without a fixed scale is not supported: round them first";
+            Error::invalid(text).into()
+        }),
         _ => strictly(values, &call.result),
     }
 }
@@ -177,9 +207,6 @@ pub(super) fn decode(call: &Call) -> Result<ArrayRef> {
                 .unary::<_, Float64Type>(|it| f64::from_bits(ordered(it).cast_unsigned())),
             float,
         ),
-        (_, DataType::Duration(_)) => {
-            strictly(values, &DataType::Int64).and_then(|it| strictly(&it, &call.result))
-        }
         _ => strictly(values, &call.result),
     };
     decoded.map_err(|_| overflow(&call.result).into())

@@ -13,19 +13,20 @@ use datafusion::logical_expr::{Accumulator, ColumnarValue};
 
 use crate::error::Error;
 
-/// Its partial result is DataFusion's, a list of the values, so that executors of the previous release can take part.
+/// Its partial result is a list of the values, which is the type that DataFusion declares for it.
 #[derive(Debug)]
 pub(super) struct Percentile {
     values: Vec<f64>,
-    /// From 0 to 1, in ascending order.
+    /// From 0 to 1.
     fraction: f64,
+    is_descending: bool,
     is_distinct: bool,
 }
 
 impl Percentile {
     pub(super) fn new(call: &AccumulatorArgs) -> Result<Self> {
         let no_rows = RecordBatch::new_empty(Arc::new(Schema::empty()));
-        let Ok(ColumnarValue::Scalar(ScalarValue::Float64(Some(written @ 0.0..=1.0)))) =
+        let Ok(ColumnarValue::Scalar(ScalarValue::Float64(Some(fraction @ 0.0..=1.0)))) =
             call.exprs[1].evaluate(&no_rows)
         else {
             let text =
@@ -33,8 +34,7 @@ impl Percentile {
             return Err(Error::invalid(text).into());
         };
         let is_descending = call.order_bys.first().is_some_and(|key| key.options.descending);
-        let fraction = if is_descending { 1.0 - written } else { written };
-        Ok(Self { values: Vec::new(), fraction, is_distinct: call.is_distinct })
+        Ok(Self { values: Vec::new(), fraction, is_descending, is_distinct: call.is_distinct })
     }
 
     fn interpolated(&mut self) -> Option<f64> {
@@ -43,13 +43,15 @@ impl Percentile {
             self.values.dedup_by(|one, other| one.total_cmp(other).is_eq());
         }
         let position = self.fraction * self.values.len().checked_sub(1)? as f64;
-        let (_, lower, rest) =
-            self.values.select_nth_unstable_by(position as usize, f64::total_cmp);
+        let order = |one: &f64, other: &f64| {
+            if self.is_descending { other.total_cmp(one) } else { one.total_cmp(other) }
+        };
+        let (_, before, rest) = self.values.select_nth_unstable_by(position as usize, order);
         if position.fract() == 0.0 {
-            return Some(*lower);
+            return Some(*before);
         }
-        let upper = rest.iter().copied().min_by(f64::total_cmp)?;
-        Some(*lower + (upper - *lower) * position.fract())
+        let after = rest.iter().copied().min_by(order)?;
+        Some(*before + (after - *before) * position.fract())
     }
 }
 

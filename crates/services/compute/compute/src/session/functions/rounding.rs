@@ -1,4 +1,4 @@
-//! `round` and `trunc` of a float to decimal places.
+//! `round`, `trunc` and `sign` of floats. Without decimal places, a half is rounded to the even number.
 //!
 //! The float nearest to 0.29 is a little less than that, so DataFusion's `trunc(0.29, 2)` is 0.28, and its `round(1.005, 2)` is 1.
 //! These functions go by the decimal digits that the float stands for, as PostgreSQL's do.
@@ -26,6 +26,7 @@ const FRACTIONAL_MAX: f64 = (1_u64 << 52) as f64;
 
 pub(super) fn register(state: &mut SessionState) -> Result<()> {
     wrap(state, "round", Rounding::ToNearest)?;
+    wrap(state, "signum", Sign)?;
     wrap(state, "trunc", Rounding::TowardZero)
 }
 
@@ -37,6 +38,9 @@ enum Rounding {
 
 impl Implementation for Rounding {
     fn invoke(&self, inner: &ScalarUDF, call: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        if *self == Self::ToNearest && call.args.len() == 1 && call.return_type().is_floating() {
+            return map_floats(&call, f64::round_ties_even);
+        }
         if !matches!(&call.args[..], [number, _] if number.data_type() == DataType::Float64) {
             return inner.invoke_with_args(call);
         }
@@ -49,6 +53,27 @@ impl Implementation for Rounding {
         )?;
         value_like(Arc::new(rounded), &call.args)
     }
+}
+
+#[derive(PartialEq, Eq, Hash, Debug)]
+struct Sign;
+
+impl Implementation for Sign {
+    fn invoke(&self, inner: &ScalarUDF, call: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        if !call.return_type().is_floating() {
+            return inner.invoke_with_args(call);
+        }
+        map_floats(
+            &call,
+            |number| if number == 0.0 || number.is_nan() { 0.0 } else { number.signum() },
+        )
+    }
+}
+
+fn map_floats(call: &ScalarFunctionArgs, change: fn(f64) -> f64) -> Result<ColumnarValue> {
+    let numbers = strictly(&call.args[0].to_array(1)?, &DataType::Float64)?;
+    let changed: Float64Array = numbers.as_primitive::<Float64Type>().unary(change);
+    value_like(strictly(&changed, call.return_type())?, &call.args)
 }
 
 impl Rounding {

@@ -3,30 +3,66 @@
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
-    ArrayRef, AsArray, Float64Array, IntervalMonthDayNanoArray, StringArray,
+    ArrayRef, AsArray, Decimal128Array, Float64Array, IntervalMonthDayNanoArray, StringArray,
 };
 use datafusion::arrow::compute::cast;
-use datafusion::arrow::datatypes::{DataType, Float64Type};
+use datafusion::arrow::datatypes::{DataType, Float64Type, Int64Type};
 use datafusion::error::Result;
 
+use super::conversion::strictly;
 use super::{Call, at};
 use crate::error::Error;
-use crate::time::{self, DAY, Nanos, SECOND, Span, Zone, array_of, is_instant, is_span};
+use crate::time::{
+    self, DAY, Nanos, SECOND, Span, Unit, Zone, array_of, is_instant, is_point, is_span,
+};
 
 impl Call {
-    fn times(&self, argument: usize) -> Result<Vec<Option<Nanos>>> {
+    pub(super) fn times(&self, argument: usize) -> Result<Vec<Option<Nanos>>> {
         time::times(&self.arguments[argument].values)
     }
 
-    fn spans(&self, argument: usize) -> Result<Vec<Option<Span>>> {
+    pub(super) fn spans(&self, argument: usize) -> Result<Vec<Option<Span>>> {
         time::spans(&self.arguments[argument].values)
     }
 
-    fn texts(&self, argument: usize) -> Result<StringArray> {
+    pub(super) fn texts(&self, argument: usize) -> Result<StringArray> {
         Ok(cast(&self.arguments[argument].values, &DataType::Utf8)?.as_string().clone())
     }
 
-    fn floats(&self, argument: usize) -> Result<Vec<Option<f64>>> {
+    pub(super) fn integers(&self, argument: usize) -> Result<Vec<Option<i64>>> {
+        let integers = strictly(&self.arguments[argument].values, &DataType::Int64)?;
+        Ok(integers.as_primitive::<Int64Type>().iter().collect())
+    }
+
+    pub(super) fn units(&self, argument: usize) -> Result<Vec<Option<Unit>>> {
+        let unit = |name: &str| {
+            Unit::named(name).ok_or_else(|| {
+                Error::invalid(format!("date_trunc() has no unit '{name:.40}': use one such as hour, day, week or month"))
+            })
+        };
+        self.texts(argument)?.iter().map(|name| Ok(name.map(unit).transpose()?)).collect()
+    }
+
+    /// An interval is an offset east of Greenwich.
+    pub(super) fn zones(&self, argument: usize) -> Result<Vec<Option<Zone>>> {
+        if is_span(self.arguments[argument].values.data_type()) {
+            let spans = self.spans(argument)?.into_iter();
+            return spans.map(|span| Ok(span.map(Zone::east_by).transpose()?)).collect();
+        }
+        self.texts(argument)?.iter().map(|name| Ok(name.map(Zone::of_time).transpose()?)).collect()
+    }
+
+    /// Computes an interval for each row.
+    pub(super) fn each_span(
+        &self,
+        mut row: impl FnMut(usize) -> Option<Result<Span, Error>>,
+    ) -> Result<ArrayRef> {
+        let intervals: IntervalMonthDayNanoArray =
+            self.each(|index| Some(row(index)?.and_then(Span::interval)))?;
+        Ok(Arc::new(intervals))
+    }
+
+    pub(super) fn floats(&self, argument: usize) -> Result<Vec<Option<f64>>> {
         Ok(cast(&self.arguments[argument].values, &DataType::Float64)?
             .as_primitive::<Float64Type>()
             .iter()
@@ -79,13 +115,23 @@ pub(super) fn scale(call: &Call) -> Result<ArrayRef> {
 }
 
 pub(super) fn truncate(call: &Call) -> Result<ArrayRef> {
-    let units: Vec<_> = call.texts(0)?.iter().map(|it| it.map(str::to_lowercase)).collect();
-    let (units, times, zone) =
-        (Vec::from_iter(units.iter().map(Option::as_deref)), call.times(1)?, call.calendar());
+    let (units, times, zone) = (call.units(0)?, call.times(1)?, call.calendar());
     array_of(
         &call.result,
         call.each(|row| Some(time::truncate(at(&times, row)?, at(&units, row)?, &zone)))?,
     )
+}
+
+/// Halves go away from the year 2000, from which PostgreSQL counts, or from midnight.
+pub(super) fn round(call: &Call) -> Result<ArrayRef> {
+    let origin = if is_point(&call.result) { 10_957 * DAY } else { 0 };
+    let (times, places) = (call.times(0)?, call.integers(1)?);
+    let rounded = call.each(|row| {
+        let step = SECOND / Nanos::pow(10, at(&places, row)?.clamp(0, 9) as u32);
+        let since = at(&times, row)? - origin;
+        Some(Ok(origin + (since + since.signum() * (step / 2)) / step * step))
+    });
+    array_of(&call.result, rounded?)
 }
 
 pub(super) fn bin(call: &Call) -> Result<ArrayRef> {
@@ -120,17 +166,17 @@ pub(super) fn epoch(call: &Call) -> Result<ArrayRef> {
         true => call.spans(0)?.into_iter().map(|it| it.map(length)).collect(),
         false => call.times(0)?,
     };
+    if call.result.is_decimal() {
+        let exact = Decimal128Array::from(lengths).with_precision_and_scale(38, 9)?;
+        return Ok(Arc::new(exact));
+    }
     let seconds =
         lengths.into_iter().map(|it| Some((it? / SECOND) as f64 + (it? % SECOND) as f64 / 1e9));
     Ok(Arc::new(Float64Array::from_iter(seconds)))
 }
 
 pub(super) fn at_zone(call: &Call) -> Result<ArrayRef> {
-    let zones: Vec<_> = call
-        .texts(0)?
-        .iter()
-        .map(|it| it.map(Zone::named).transpose())
-        .collect::<Result<_, _>>()?;
+    let zones = call.zones(0)?;
     let (zones, times) = (Vec::from_iter(zones.iter().map(Option::as_ref)), call.times(1)?);
     let convert = if is_instant(&call.result) { Zone::instant } else { Zone::local };
     array_of(&call.result, call.each(|row| Some(Ok(convert(at(&zones, row)?, at(&times, row)?))))?)
@@ -143,7 +189,8 @@ pub(super) fn format(call: &Call) -> Result<ArrayRef> {
         is_instant(call.arguments[0].values.data_type()).then_some(&call.zone),
     );
     Ok(Arc::new(call.each::<_, StringArray>(|row| {
-        Some(time::format(at(&times, row)?, zone, at(&patterns, row)?))
+        let pattern = at(&patterns, row).filter(|pattern| !pattern.is_empty())?;
+        Some(time::format(at(&times, row)?, zone, pattern))
     })?))
 }
 

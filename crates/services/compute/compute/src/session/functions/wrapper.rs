@@ -1,6 +1,4 @@
 //! Gives one of DataFusion's scalar functions another implementation, and keeps its name, its arguments and its type.
-//!
-//! So an executor of the previous release can run the plan too: it calls DataFusion's function.
 
 use std::fmt::Debug;
 use std::hash::Hash;
@@ -11,10 +9,12 @@ use datafusion::arrow::datatypes::{DataType, FieldRef};
 use datafusion::common::ScalarValue;
 use datafusion::error::Result;
 use datafusion::execution::{FunctionRegistry, SessionState};
+use datafusion::logical_expr::preimage::PreimageResult;
+use datafusion::logical_expr::simplify::SimplifyContext;
 use datafusion::logical_expr::sort_properties::{ExprProperties, SortProperties};
 use datafusion::logical_expr::{
-    ColumnarValue, Documentation, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl,
-    Signature,
+    ColumnarValue, Documentation, Expr, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF,
+    ScalarUDFImpl, Signature,
 };
 
 /// What runs in place of a function.
@@ -23,6 +23,11 @@ pub(in crate::session) trait Implementation:
 {
     /// Computes a batch of rows. `inner` is DataFusion's function.
     fn invoke(&self, inner: &ScalarUDF, call: ScalarFunctionArgs) -> Result<ColumnarValue>;
+
+    /// Whether both functions return this value for the same arguments. A condition on it can then skip parts of files.
+    fn agrees_on(&self, _: &ScalarValue) -> bool {
+        false
+    }
 }
 
 /// Replaces the function with this name, and its aliases.
@@ -31,9 +36,12 @@ pub(in crate::session) fn wrap(
     name: &str,
     implementation: impl Implementation,
 ) -> Result<()> {
-    let inner = state.udf(name)?;
-    state.register_udf(Arc::new(Wrapper { inner, implementation }.into()))?;
+    state.register_udf(Arc::new(wrapped(state.udf(name)?, implementation)))?;
     Ok(())
+}
+
+pub(super) fn wrapped(inner: Arc<ScalarUDF>, implementation: impl Implementation) -> ScalarUDF {
+    Wrapper { inner, implementation }.into()
 }
 
 #[derive(PartialEq, Eq, Hash, Debug)]
@@ -73,6 +81,18 @@ impl<T: Implementation> ScalarUDFImpl for Wrapper<T> {
 
     fn output_ordering(&self, arguments: &[ExprProperties]) -> Result<SortProperties> {
         self.inner.output_ordering(arguments)
+    }
+
+    fn preimage(
+        &self,
+        arguments: &[Expr],
+        value: &Expr,
+        context: &SimplifyContext,
+    ) -> Result<PreimageResult> {
+        if !value.as_literal().is_some_and(|value| self.implementation.agrees_on(value)) {
+            return Ok(PreimageResult::None);
+        }
+        self.inner.preimage(arguments, value, context)
     }
 
     fn invoke_with_args(&self, call: ScalarFunctionArgs) -> Result<ColumnarValue> {

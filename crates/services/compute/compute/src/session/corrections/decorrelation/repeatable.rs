@@ -13,7 +13,7 @@ use datafusion::logical_expr::{
     Expr, ExprSchemable, LogicalPlan, SortExpr, Window, WindowFrame, WindowFrameUnits,
 };
 
-use super::super::order::{ORDERED_AGGREGATES, RANKS, Unsorted, unsorted};
+use super::super::order::{ORDERED_AGGREGATES, RANKS, Unsorted, inherit, unsorted};
 use super::super::plans::{self, Names, has_part, pin_name, unaliased, unaliased_mut};
 use super::{subquery_of, unsupported};
 
@@ -35,7 +35,7 @@ pub(super) fn without_ties(rows: LogicalPlan, names: &mut Names) -> Result<Logic
             let schema = node.schema().clone();
             let Unsorted { rows, mut keys } = unsorted(limit.input.as_ref().clone(), names)?;
             break_ties(&mut keys, &rows);
-            let limited = plans::with_input(node, plans::sort(rows, keys))?;
+            let limited = inherit(plans::with_input(node, plans::sort(rows, keys))?, names)?;
             plans::restrict(limited, &schema).map(Transformed::yes)
         }
         LogicalPlan::Window(window) => window_without_ties(window).map(Transformed::yes),
@@ -181,7 +181,7 @@ fn has_node_in_any_query(plan: &LogicalPlan, test: impl Fn(&LogicalPlan) -> bool
     is_found
 }
 
-fn has_volatile_call(node: &LogicalPlan) -> bool {
+pub(super) fn has_volatile_call(node: &LogicalPlan) -> bool {
     node.expressions().iter().any(Expr::is_volatile)
 }
 

@@ -12,7 +12,7 @@ use datafusion::logical_expr::{
     Aggregate, BinaryExpr, Distinct, Expr, FetchType, Filter, LogicalPlan, Operator, SkipType, lit,
 };
 
-use super::super::numeric_origin::is_numeric_in_postgres;
+use super::super::numeric_origin::{Origin, origin_of};
 use super::super::plans::{self, Names, has_part, unaliased};
 use super::super::with_final_types;
 use super::{Context, has_subquery, is_in, outer_columns};
@@ -192,7 +192,8 @@ fn may_divide_extract(filter: &Filter, column: Column, outer: &LogicalPlan) -> R
         return Ok(false);
     }
     let value = Expr::Column(column);
-    is_numeric_in_postgres(&value, &plans::project(outer.clone(), vec![value.clone()])?)
+    let node = plans::project(outer.clone(), vec![value.clone()])?;
+    Ok(origin_of(&value, &node)? >= Origin::Numeric)
 }
 
 /// The parts of a condition that use outer columns.
