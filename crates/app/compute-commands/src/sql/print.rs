@@ -3,16 +3,16 @@
 use super::table::Table;
 use datafusion::arrow::array::{ArrayRef, RecordBatch, StringArray};
 use datafusion::arrow::csv;
-use datafusion::arrow::datatypes::SchemaRef;
+use datafusion::arrow::datatypes::{Schema, SchemaRef};
 use datafusion::arrow::error::ArrowError;
 use datafusion::arrow::json::writer::{JsonArray, Writer, WriterBuilder};
-use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
 use std::io::{self, Write};
 use std::sync::Arc;
 use synod_cli::output::Format as Output;
 use synod_cli::problem::Problem;
-use synod_compute::spreadsheet;
+use synod_compute::json::{Verbatim, from_text};
 use synod_compute::time::instants_as_text;
+use synod_compute::{numeric, spreadsheet};
 
 const FORMULA_NOTICE: &str =
     "a spreadsheet would run some of this text as a formula; --spreadsheet keeps it text";
@@ -54,14 +54,15 @@ enum Sink {
 
 impl Printer {
     pub(super) fn new(format: Format) -> Self {
-        let json = || WriterBuilder::new().with_explicit_nulls(true).build(io::stdout());
+        let json = WriterBuilder::new().with_explicit_nulls(true);
+        let json = json.with_encoder_factory(Arc::new(Verbatim));
         let sink = match format {
             Format::Table => Sink::Table(Table::default()),
             Format::Csv | Format::Spreadsheet => Sink::Csv(Csv {
                 is_for_spreadsheet: format == Format::Spreadsheet,
                 ..Csv::default()
             }),
-            Format::Json => Sink::Json(json()),
+            Format::Json => Sink::Json(json.build(io::stdout())),
         };
         Self { sink, has_printed: false }
     }
@@ -76,7 +77,9 @@ impl Printer {
         match &mut self.sink {
             Sink::Table(table) => return table.take(batch).map_err(unprintable),
             Sink::Csv(csv) => csv.write(batch).map_err(unprintable)?,
-            Sink::Json(writer) => writer.write(batch).map_err(unprintable)?,
+            Sink::Json(writer) => {
+                from_text(batch).and_then(|rows| writer.write(&rows)).map_err(unprintable)?
+            }
         }
         self.has_printed = true;
         Ok(())
@@ -118,7 +121,10 @@ impl Csv {
             self.has_warned = true;
             eprintln!("{FORMULA_NOTICE}");
         }
-        csv::WriterBuilder::new().with_header(is_first).build(out).write(&batch)
+        csv::WriterBuilder::new()
+            .with_header(is_first)
+            .build(out)
+            .write(&numeric::columns_as_text(&batch)?)
     }
 }
 
@@ -126,12 +132,15 @@ fn with_columns(
     batch: &RecordBatch,
     change: fn(&ArrayRef) -> Result<ArrayRef, ArrowError>,
 ) -> Result<RecordBatch, ArrowError> {
-    let named = batch.schema_ref().fields().iter().zip(batch.columns());
-    let columns = named.map(|(field, column)| Ok((field.name(), change(column)?, true)));
-    match columns.collect::<Result<Vec<_>, ArrowError>>()? {
-        columns if columns.is_empty() => Ok(batch.clone()),
-        columns => RecordBatch::try_from_iter_with_nullable(columns),
+    let columns = batch.columns().iter().map(change).collect::<Result<Vec<_>, _>>()?;
+    if columns.is_empty() {
+        return Ok(batch.clone());
     }
+    // The metadata tells which texts are JSON.
+    let fields = batch.schema_ref().fields().iter().zip(&columns).map(|(field, column)| {
+        field.as_ref().clone().with_data_type(column.data_type().clone()).with_nullable(true)
+    });
+    RecordBatch::try_new(Schema::new(Vec::from_iter(fields)).into(), columns)
 }
 
 /// CSV has no lists or structs, so they become the text that a table shows.
@@ -139,8 +148,7 @@ fn flat(column: &ArrayRef) -> Result<ArrayRef, ArrowError> {
     if !column.data_type().is_nested() {
         return Ok(column.clone());
     }
-    let (formatter, nulls) =
-        (ArrayFormatter::try_new(column, &FormatOptions::new())?, column.logical_nulls());
+    let (formatter, nulls) = (numeric::formatter(column)?, column.logical_nulls());
     let is_valid = |row| nulls.as_ref().is_none_or(|it| it.is_valid(row));
     let texts = (0..column.len())
         .map(|row| is_valid(row).then(|| formatter.value(row).try_to_string()).transpose());

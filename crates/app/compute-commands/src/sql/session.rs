@@ -10,7 +10,7 @@ use synod_cli::key_space_users::KeySpaceUser;
 use synod_cli::output::{Format as Output, Report};
 use synod_cli::problem::Problem;
 use synod_client::Kind;
-use synod_compute::sql::{requests, split_last, writes};
+use synod_compute::sql::{NOT_COMMITTED, requests, split_last, writes};
 use synod_compute::wire::{KeySpaceToken, SqlRequest, SqlSession};
 
 pub(super) struct Session<'a> {
@@ -18,7 +18,7 @@ pub(super) struct Session<'a> {
     pub(super) output: Output,
     format: Format,
     users: Vec<KeySpaceUser>,
-    /// The settings and temporary definitions so far.
+    /// The settings, temporary definitions and uncommitted changes so far.
     state: SqlSession,
 }
 
@@ -47,6 +47,9 @@ impl<'a> Session<'a> {
             }
             has_written |= writes(text);
         }
+        if self.state.transaction.is_some() {
+            return Err(Problem::Refused(NOT_COMMITTED.to_owned()));
+        }
         Ok(())
     }
 
@@ -66,7 +69,8 @@ impl<'a> Session<'a> {
             return self.query(text, continues, Some(self.format)).await;
         }
         let mut text = text;
-        if let Some((definitions, copy)) = split_last(text).filter(|_| continues) {
+        let needs_state = continues || self.state != SqlSession::default();
+        if let Some((definitions, copy)) = split_last(text).filter(|_| needs_state) {
             // A job returns no session. The query makes the definitions count as they would before the COPY.
             self.query(&format!("{definitions} SELECT 1"), true, None).await?;
             text = copy;

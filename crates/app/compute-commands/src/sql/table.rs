@@ -3,7 +3,10 @@
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::Schema;
 use datafusion::arrow::error::ArrowError;
-use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
+use datafusion::arrow::util::display::ArrayFormatter;
+use std::fmt::Alignment;
+use synod_cli::output::pad;
+use unicode_width::UnicodeWidthStr;
 
 /// The cells received so far, as text.
 #[derive(Debug, Default)]
@@ -13,8 +16,7 @@ pub(super) struct Table {
 
 impl Table {
     pub(super) fn take(&mut self, batch: &RecordBatch) -> Result<(), ArrowError> {
-        let options = FormatOptions::default();
-        let columns = batch.columns().iter().map(|array| ArrayFormatter::try_new(array, &options));
+        let columns = batch.columns().iter().map(|array| synod_compute::numeric::formatter(array));
         let columns = columns.collect::<Result<Vec<_>, _>>()?;
         for row in 0..batch.num_rows() {
             let cell =
@@ -31,14 +33,15 @@ impl Table {
         let is_number: Vec<bool> =
             schema.fields().iter().map(|field| field.data_type().is_numeric()).collect();
         let widths = self.widths(&headings);
-        let mut out =
-            line(headings.iter().zip(&widths).map(|(text, width)| format!("{text:^width$}")));
+        let mut out = line(
+            headings.iter().zip(&widths).map(|(text, width)| pad(text, *width, Alignment::Center)),
+        );
         out += &widths.iter().map(|width| "-".repeat(width + 2)).collect::<Vec<_>>().join("+");
         out.push('\n');
         for row in &self.rows {
             let cells = row.iter().zip(&widths).zip(&is_number);
             out += &line(cells.map(|((text, width), is_number)| {
-                if *is_number { format!("{text:>width$}") } else { format!("{text:<width$}") }
+                pad(text, *width, if *is_number { Alignment::Right } else { Alignment::Left })
             }));
         }
         let plural = if self.rows.len() == 1 { "" } else { "s" };
@@ -47,8 +50,8 @@ impl Table {
 
     fn widths(&self, headings: &[String]) -> Vec<usize> {
         let width = |column: usize| {
-            let cells = self.rows.iter().map(|row| row[column].chars().count());
-            cells.chain([headings[column].chars().count()]).max().unwrap_or(0)
+            let cells = self.rows.iter().map(|row| row[column].width());
+            cells.chain([headings[column].width()]).max().unwrap_or(0)
         };
         (0..headings.len()).map(width).collect()
     }

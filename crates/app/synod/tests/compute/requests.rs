@@ -94,9 +94,13 @@ async fn client(endpoint: &str) -> ComputeClient<Channel> {
 
 /// Asks one node for the rows of a query, each as its cells with commas between.
 pub async fn ask_sql(endpoint: &str, text: &str) -> PendingRequest<Vec<String>> {
+    send_sql(endpoint, SqlRequest { text: text.to_owned(), ..SqlRequest::default() }).await
+}
+
+/// Like [`ask_sql`], for a request with more than a text.
+pub async fn send_sql(endpoint: &str, request: SqlRequest) -> PendingRequest<Vec<String>> {
     let (begun, mut client) = (Instant::now(), client(endpoint).await);
     let (told, progress) = watch::channel(Progress::default());
-    let request = SqlRequest { text: text.to_owned(), ..SqlRequest::default() };
     let answer = tokio::spawn(async move {
         let mut replies = client.sql(request).await?.into_inner();
         let mut bytes = Vec::new();

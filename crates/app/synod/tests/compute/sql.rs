@@ -2,7 +2,8 @@
 
 use crate::common::cluster::Cluster;
 use crate::data::Sales;
-use crate::requests::{printed, synod};
+use crate::requests::{printed, send_sql, synod};
+use synod_compute::wire::SqlRequest;
 
 const ROWS: i64 = 20_000;
 
@@ -77,4 +78,35 @@ fn a_query_goes_on_to_the_next_member_when_one_is_down() {
     let endpoints = cluster.endpoints();
     cluster.nodes[0].kill();
     assert_eq!(printed(&endpoints, &["-o", "csv", "sql", &text]), "n\n100\n");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_retry_leaves_the_views_as_its_first_run_did() {
+    let cluster = Cluster::start("raft");
+    let endpoints = cluster.endpoints();
+    let scripts = [
+        ("CREATE VIEW v AS SELECT 1 AS n; DROP VIEW v", ""),
+        ("CREATE VIEW v AS SELECT 1 AS n; CREATE VIEW v AS SELECT 1 AS n; DROP VIEW v", ""),
+        ("BEGIN; CREATE VIEW v AS SELECT 1 AS n; COMMIT; DROP VIEW v", ""),
+        ("CREATE VIEW IF NOT EXISTS v AS SELECT 2 AS n; ALTER VIEW v RENAME TO w", "w\n"),
+        ("DROP VIEW IF EXISTS w; DROP VIEW IF EXISTS x; ALTER VIEW v RENAME TO x", "x\n"),
+    ];
+    for (number, (text, views)) in scripts.into_iter().enumerate() {
+        printed(&endpoints, &["sql", "CREATE VIEW v AS SELECT 1 AS n"]);
+        let request = SqlRequest {
+            text: text.into(),
+            id: format!("script-{number}"),
+            ..SqlRequest::default()
+        };
+        for node in &endpoints[..2] {
+            send_sql(node, request.clone()).await.end().await.answer.unwrap();
+            let list =
+                "SELECT table_name FROM information_schema.tables WHERE table_schema = 'public'";
+            assert_eq!(
+                printed(&endpoints, &["-o", "csv", "sql", list]),
+                format!("table_name\n{views}"),
+                "{text}"
+            );
+        }
+    }
 }

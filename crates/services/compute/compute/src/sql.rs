@@ -12,6 +12,7 @@ mod chains;
 mod copy;
 mod define;
 mod definition;
+mod describe;
 mod frames;
 mod items;
 mod key_scan;
@@ -19,6 +20,7 @@ mod keys;
 mod limits;
 pub(crate) mod operator;
 mod planning;
+mod planning_threads;
 pub mod postgres;
 mod query;
 mod script;
@@ -34,24 +36,19 @@ mod topic;
 mod topic_scan;
 mod view;
 
-use std::future::poll_fn;
-use std::pin::pin;
 use std::sync::Arc;
-use std::task::Poll;
 
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::Schema;
 use datafusion::sql::parser::Statement;
 use prost::Message;
-use tokio::sync::Semaphore;
-use tokio::task::block_in_place;
 use tonic::Status;
 
 use self::answer_writer::{AnswerWriter, Replies};
 pub use self::copy::{copied_rows, copy_answer, settle};
-use self::define::Place;
+use self::planning_threads::off_engine_threads;
 pub use self::script::{
-    Effect, Offsets, complete_statements, copy_target, requests, split_last, writes,
+    Effect, Offsets, complete_statements, copy_target, requests, split_last, tokenize, writes,
 };
 use self::script::{Parsed, parse};
 use self::session::Session;
@@ -60,6 +57,10 @@ use crate::error::Error;
 use crate::limits::SQL_BYTES_MAX;
 use crate::scope::Scope;
 use crate::wire::{PostgresStatement, SqlReply, SqlRequest, SqlSession, sql_reply};
+
+/// The error for a script that ends within a transaction.
+pub const NOT_COMMITTED: &str =
+    "the changes since BEGIN are not stored: end the script with COMMIT";
 
 /// Runs the statements of a request, which must have an id, and sends the rows of the last one.
 ///
@@ -72,9 +73,16 @@ pub(crate) async fn run(
     request: SqlRequest,
     replies: Replies,
 ) -> Result<(), Status> {
+    let scope = scope.clone();
+    planning_threads::cancellable(async move { run_request(&scope, request, replies).await }).await
+}
+
+async fn run_request(scope: &Scope, request: SqlRequest, replies: Replies) -> Result<(), Status> {
     check_size(&request)?;
     let SqlRequest { text, id, key_space_tokens, session: state, postgres, .. } = request;
     let mut session = Session::new(scope, key_space_tokens).await?;
+    session.continues = state.is_some();
+    session.connection = postgres.as_ref().map(|client| client.settings.clone());
     if let Some(state) = state.as_ref().filter(|it| **it != SqlSession::default()) {
         off_engine_threads(session.resume(state)).await?;
     }
@@ -111,15 +119,20 @@ async fn run_in(
             let schema = off_engine_threads(Box::pin(described)).await?;
             return answer(session, &RecordBatch::new_empty(schema.into()), replies).await;
         }
-        Some(client) => off_engine_threads(postgres::prepare(session, text, client)).await?,
-        None => off_engine_threads(define_all(session, text, id)).await?,
+        Some(client) => {
+            off_engine_threads(Box::pin(postgres::prepare(session, text, id, client))).await?
+        }
+        None => off_engine_threads(Box::pin(define_all(session, text, id))).await?,
     };
+    if session.transaction.is_some() && !session.continues {
+        return Err(Error::invalid(NOT_COMMITTED).into());
+    }
     let rows = match last {
         None => RecordBatch::new_empty(Arc::new(Schema::empty())),
         Some(Statement::CopyTo(copy)) => {
             off_engine_threads(copy::run(session, copy, id, replies)).await?
         }
-        Some(last) => match session.show(&last).await? {
+        Some(last) => match off_engine_threads(Box::pin(session.show(&last))).await? {
             Some(rows) => rows,
             None if client.is_some_and(|it| it.describes) => {
                 let described = off_engine_threads(async {
@@ -129,6 +142,7 @@ async fn run_in(
             }
             None => {
                 let plan = off_engine_threads(session.plan(last)).await?;
+                let plan = describe::with_names_of_json(plan).map_err(Error::of_planning)?;
                 return query::run(session, plan, replies).await;
             }
         },
@@ -158,16 +172,10 @@ async fn define_all(
     let last = statements.pop_if(|it| is_query(it)).map(|it| it.statement);
     if statements.iter().any(is_query) {
         return Err(Error::invalid(
-            "before the last statement, only CREATE EXTERNAL TABLE, CREATE VIEW, DROP or SET is allowed",
+            "before the last statement, only CREATE EXTERNAL TABLE, CREATE VIEW, DROP or SET is allowed, or ALTER, BEGIN, COMMIT and ROLLBACK",
         ));
     }
-    for (position, parsed) in statements.into_iter().enumerate() {
-        let place = Place {
-            id: format!("{id} {position} {}", parsed.text),
-            precedes_query: last.is_some(),
-        };
-        session.define(parsed, &place).await?;
-    }
+    session.define_all(statements, id, last.is_some()).await?;
     Ok(last)
 }
 
@@ -175,7 +183,7 @@ fn check_size(request: &SqlRequest) -> Result<(), Error> {
     let session = request.session.as_ref().map_or(0, Message::encoded_len);
     for (what, bytes) in [
         ("the text has", request.text.len()),
-        ("the session's temporary definitions have", session),
+        ("the session's temporary definitions and uncommitted changes have", session),
     ] {
         if bytes > SQL_BYTES_MAX {
             return Err(Error::invalid(format!(
@@ -184,21 +192,4 @@ fn check_size(request: &SqlRequest) -> Result<(), Error> {
         }
     }
     Ok(())
-}
-
-/// Runs work that may compute for long between its waits, such as planning. Meanwhile another thread takes over the engine's
-/// other tasks, which include the heartbeats of executors.
-async fn off_engine_threads<T>(work: impl Future<Output = T>) -> T {
-    static PERMITS: Semaphore = Semaphore::const_new(limits::PLANNING_THREADS_MAX);
-    let mut work = pin!(work);
-    loop {
-        let permit = PERMITS.acquire().await;
-        let step = poll_fn(|context| Poll::Ready(block_in_place(|| work.as_mut().poll(context))));
-        if let Poll::Ready(result) = step.await {
-            return result;
-        }
-        // Work that waits needs no thread, and wakes this task itself.
-        drop(permit);
-        futures::pending!();
-    }
 }

@@ -3,18 +3,23 @@
 //! An *instant* is a `TIMESTAMP WITH TIME ZONE`, and a *local time* is a `TIMESTAMP` or a `DATE`. Only the session's [`Zone`]
 //! converts between them: the zone in the Arrow type of an instant is a label for printing it.
 
+mod input;
+mod interval;
 mod pattern;
+mod unit;
 mod values;
 mod zone;
 
 use chrono::{DateTime, Datelike, Months, NaiveDate, NaiveDateTime, NaiveTime};
-use datafusion::arrow::compute::kernels::cast_utils::Parser;
-use datafusion::arrow::datatypes::Date32Type;
-use jiff::fmt::temporal::Pieces;
 
-pub(crate) use self::pattern::{format, read, to_strftime};
+pub(crate) use self::input::{midnight, parse, parse_time_of_day, since_midnight};
+pub(crate) use self::pattern::{format, format_span, read, to_strftime};
+pub(crate) use self::unit::Unit;
+pub(crate) use self::values::{
+    INTERVAL, array_of, instant_type, is_instant, is_point, is_span, is_time_of_day, series_type,
+    unit_of,
+};
 pub use self::values::{Span, instants_as_text, spans, times};
-pub(crate) use self::values::{array_of, instant_type, is_instant, is_point, is_span, unit_of};
 pub use self::zone::Zone;
 use crate::error::Error;
 
@@ -50,27 +55,6 @@ fn of_civil(time: NaiveDateTime) -> Nanos {
         + Nanos::from(time.and_utc().timestamp_subsec_nanos())
 }
 
-/// Reads ISO 8601, optionally followed by a space and a zone. Returns the local time, and the zone if the text has one.
-pub(crate) fn parse(text: &str) -> Result<(Nanos, Option<Zone>), Error> {
-    let iso = |text: &str| {
-        let Ok(pieces) = Pieces::parse(text) else {
-            // Such as 2024-5-1.
-            let days = Date32Type::parse(text).filter(|_| text.len() <= 10)?;
-            return Some((Nanos::from(days) * DAY, None));
-        };
-        let local = pieces.date().to_datetime(pieces.time().unwrap_or_default());
-        let since = local.duration_since(jiff::civil::datetime(1970, 1, 1, 0, 0, 0, 0));
-        Some((since.as_nanos(), pieces.to_numeric_offset().map(Zone::fixed)))
-    };
-    let with_zone = || {
-        let (time, zone) = text.trim().rsplit_once(' ')?;
-        Some((iso(time)?.0, Some(Zone::named(zone).ok()?)))
-    };
-    iso(text.trim()).or_else(with_zone).ok_or_else(|| {
-        Error::invalid(format!("'{text:.60}' is not a date or timestamp: write it as 2025-06-14 or 2025-06-14 09:30:00+02"))
-    })
-}
-
 /// Adds months and days on the calendar of `zone`, and then the rest.
 pub(crate) fn add(mut time: Nanos, span: Span, zone: &Zone) -> Result<Nanos, Error> {
     if span.months != 0 {
@@ -90,11 +74,9 @@ pub(crate) fn add(mut time: Nanos, span: Span, zone: &Zone) -> Result<Nanos, Err
     Ok(time + span.nanos)
 }
 
-/// The start of the hour, day or other unit in which a time lies. `unit` is in lower case.
-pub(crate) fn truncate(time: Nanos, unit: &str, zone: &Zone) -> Result<Nanos, Error> {
+/// The start of the hour, day or other unit in which a time lies.
+pub(crate) fn truncate(time: Nanos, unit: Unit, zone: &Zone) -> Result<Nanos, Error> {
     let local = zone.local(time);
-    // These keep their offset, so an hour that occurs twice stays two hours.
-    let within_day = |length: Nanos| Ok(time - local.rem_euclid(length));
     let first_of = |months: i32, first_year: i32| {
         let date = civil(local)?;
         let month = date.year() * 12 + date.month0().cast_signed();
@@ -106,24 +88,15 @@ pub(crate) fn truncate(time: Nanos, unit: &str, zone: &Zone) -> Result<Nanos, Er
         );
         Ok(zone.instant(of_civil(first.ok_or_else(out_of_range)?.and_time(NaiveTime::MIN))))
     };
-    match unit.strip_suffix('s').unwrap_or(unit) {
-        "microsecond" => within_day(1_000),
-        "millisecond" => within_day(1_000_000),
-        "second" => within_day(SECOND),
-        "minute" => within_day(60 * SECOND),
-        "hour" => within_day(3600 * SECOND),
-        "day" => Ok(zone.instant(local - local.rem_euclid(DAY))),
+    match unit {
+        // These keep their offset, so an hour that occurs twice stays two hours.
+        Unit::Nanos(length) => Ok(time - local.rem_euclid(length)),
         // 1970 began on a Thursday.
-        "week" => Ok(zone.instant(local - (local + 3 * DAY).rem_euclid(7 * DAY))),
-        "month" => first_of(1, 0),
-        "quarter" => first_of(3, 0),
-        "year" => first_of(12, 0),
-        "decade" => first_of(120, 0),
-        "century" => first_of(1200, 1),
-        "millennium" => first_of(12_000, 1),
-        _ => Err(Error::invalid(format!(
-            "date_trunc() has no unit '{unit:.40}': use one such as hour, day, week or month"
-        ))),
+        Unit::Days(days) => {
+            Ok(zone.instant(local - (local + 3 * DAY).rem_euclid(Nanos::from(days) * DAY)))
+        }
+        // Centuries and millennia begin with a year that ends in 1.
+        Unit::Months(months) => first_of(months, i32::from(months >= 1200)),
     }
 }
 

@@ -8,9 +8,10 @@ use datafusion::arrow::ipc::writer::StreamWriter;
 use tokio::sync::mpsc;
 use tonic::Status;
 
-use crate::limits;
+use crate::nested::visible_rows;
 use crate::time::Zone;
 use crate::wire::{SqlReply, sql_reply};
+use crate::{json, limits};
 
 /// Sends the replies to one request.
 pub(crate) type Replies = mpsc::Sender<Result<SqlReply, Status>>;
@@ -28,6 +29,7 @@ impl AnswerWriter {
         zone: &Zone,
         replies: Replies,
     ) -> Result<Self, Status> {
+        let schema = json::schema_as_text(schema);
         let schema =
             Schema::new_with_metadata(zone.label(schema.fields()), schema.metadata().clone());
         let writer = StreamWriter::try_new(Vec::new(), &schema).map_err(internal)?;
@@ -38,7 +40,9 @@ impl AnswerWriter {
 
     /// Sends rows, and waits for capacity.
     pub(crate) async fn send(&mut self, batch: &RecordBatch) -> Result<(), Status> {
-        self.writer.write(batch).map_err(internal)?;
+        let batch = json::as_text(batch).map_err(internal)?;
+        let batch = visible_rows(&batch).map_err(internal)?;
+        self.writer.write(&batch).map_err(internal)?;
         self.flush().await
     }
 

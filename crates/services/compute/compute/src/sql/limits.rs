@@ -4,8 +4,14 @@
 /// and the engine walks it recursively. Lists, such as that of `IN`, are not chains.
 pub(super) const CHAINED_OPERATORS_MAX: usize = 4096;
 
-/// The number of threads that plan or answer queries on the leader at a time. It leaves the engine threads for its other work.
-pub(super) const PLANNING_THREADS_MAX: usize = crate::limits::BLOCKING_THREADS_MAX / 2;
+/// How deep the left side of `^`, `#` or `IS DISTINCT FROM` may be nested. The parser copies it, also on a client's small stack.
+pub(super) const COPIED_DEPTH_MAX: usize = 256;
+
+/// How often the parser may read an operand in any statement, beside [`PARSER_STEPS_PER_TOKEN`]. It tries several readings.
+pub(super) const PARSER_STEPS_BASE: usize = 10_000;
+
+/// The same for each token of the statement.
+pub(super) const PARSER_STEPS_PER_TOKEN: usize = 16;
 
 /// How deep views may be nested, as in SQL Server.
 pub(super) const VIEW_DEPTH_MAX: usize = 32;

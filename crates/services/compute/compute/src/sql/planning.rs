@@ -17,7 +17,9 @@ use datafusion::sql::parser::Statement;
 
 use super::syntax;
 use crate::error::Error;
-use crate::session::WithoutUniqueKeys;
+use crate::session::TablePlanner;
+use crate::session::complexity::check_repetitions;
+use crate::session::interruption::checkpoint;
 
 /// Another way to plan a statement.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -47,9 +49,11 @@ pub(super) async fn plan(
     state: &SessionState,
     mut statement: Statement,
 ) -> Result<LogicalPlan, Error> {
-    let unqualified = syntax::UnqualifiedNames::of(&mut statement);
+    syntax::limit_cost(&mut statement)?;
+    syntax::spell_out_merged_columns(state, &mut statement).await?;
+    syntax::mark_repeated_queries(&mut statement);
     let plan = plan_with_sort_keys(state, statement).await.map_err(Error::of_planning)?;
-    unqualified.check(&plan)?;
+    check_repetitions(&plan).map_err(Error::of_planning)?;
     Ok(plan)
 }
 
@@ -91,9 +95,10 @@ async fn plan_once(
     mut statement: Statement,
     remedies: &[Remedy],
 ) -> Result<LogicalPlan> {
-    if !remedies.contains(&Remedy::UniqueKeys) {
-        state.register_relation_planner(Arc::new(WithoutUniqueKeys))?;
-    }
+    checkpoint()?;
+    let keeps_unique_keys = remedies.contains(&Remedy::UniqueKeys);
+    state.register_relation_planner(Arc::new(TablePlanner { keeps_unique_keys }))?;
+    state.register_expr_planner(Arc::new(syntax::MergedValuePlanner))?;
     if remedies.contains(&Remedy::NamedCasts) {
         state.register_expr_planner(Arc::new(CastNamer))?;
     }
@@ -118,18 +123,22 @@ impl ExprPlanner for CastNamer {
         &self,
         mut call: RawAggregateExpr,
     ) -> Result<PlannerResult<RawAggregateExpr>> {
-        name_casts(&mut call.args)?;
+        name_casts(call.func.name(), &mut call.args)?;
         Ok(PlannerResult::Original(call))
     }
 
     fn plan_window(&self, mut call: RawWindowExpr) -> Result<PlannerResult<RawWindowExpr>> {
-        name_casts(&mut call.args)?;
+        name_casts(call.func_def.name(), &mut call.args)?;
         Ok(PlannerResult::Original(call))
     }
 }
 
-fn name_casts(arguments: &mut [Expr]) -> Result<()> {
-    for argument in arguments.iter_mut().filter(|argument| argument.any_column_refs()) {
+/// Some functions take only a bare constant, as an offset or a fraction.
+fn name_casts(function: &str, arguments: &mut [Expr]) -> Result<()> {
+    let takes_any_value = ["avg", "count", "max", "min", "sum"].contains(&function);
+    for argument in
+        arguments.iter_mut().filter(|argument| takes_any_value || argument.any_column_refs())
+    {
         if argument.exists(|part| Ok(matches!(part, Expr::Cast(_) | Expr::TryCast(_))))? {
             *argument = argument.clone().alias(argument.to_string());
         }

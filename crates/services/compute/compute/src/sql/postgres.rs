@@ -1,16 +1,16 @@
 //! Runs the statements of PostgreSQL's clients on the leader. `synod-postgres-server` has the protocol and the connection's state.
 //!
-//! `dialect.rs` rewrites PostgreSQL's names and functions, `catalog.rs` provides `pg_catalog`, and `parameters.rs` finds the types
-//! of parameters.
+//! `parameters.rs` finds the types of parameters. The other modules serve all statements and views: `dialect.rs` rewrites
+//! PostgreSQL's names and functions, `columns.rs` names columns, and `catalog.rs` provides `pg_catalog`.
 //!
 //! # Invariants
-//! No statement stores a definition or a file.
+//! No statement stores a file or changes a table.
 
-mod catalog;
+pub(super) mod catalog;
 mod catalog_conditions;
 mod catalog_queries;
-mod columns;
-mod dialect;
+pub(super) mod columns;
+pub(super) mod dialect;
 mod format;
 mod from_functions;
 pub(super) mod parameters;
@@ -21,11 +21,11 @@ mod types;
 use std::ops::ControlFlow;
 
 use datafusion::sql::parser::Statement;
-use datafusion::sql::sqlparser::ast::{Select, Statement as Standard, Visit, Visitor};
+use datafusion::sql::sqlparser::ast::{ObjectType, Select, Statement as Standard, Visit, Visitor};
 
 pub use self::columns::column_name;
-pub use self::types::{array_items, postgres_type, type_modifier, type_size};
-use super::script::{Effect, parse_postgres};
+pub use self::types::{postgres_type, type_modifier, type_size};
+use super::script::{Effect, Parsed, parse_with_parameters};
 use super::session::Session;
 use super::syntax::standard;
 use crate::error::Error;
@@ -34,26 +34,49 @@ use crate::wire::PostgresStatement;
 /// The release whose catalog and syntax clients can expect.
 pub const POSTGRES_VERSION: &str = "15.0";
 
-/// The error for a statement that writes.
-pub const READ_ONLY: &str = "PostgreSQL's protocol is read-only here: use `synod sql` to define tables and views, or to store results";
+/// The error for a statement that writes anything but views.
+pub const READ_ONLY: &str = "PostgreSQL's protocol is read-only here, except for CREATE VIEW, ALTER VIEW ... RENAME TO and DROP VIEW: use `synod sql` to define tables, or to store results";
 
-/// Runs a statement if it is a `SET`, and otherwise returns it in DataFusion's dialect.
+/// Runs a statement if it sets or defines something, and otherwise returns it. `id` is that of the request.
 pub(super) async fn prepare(
     session: &mut Session,
     text: &str,
+    id: &str,
     client: &PostgresStatement,
 ) -> Result<Option<Statement>, Error> {
+    if client.defines {
+        let statement = parse_with_parameters(text, &[])?;
+        if !changes_views(&statement) {
+            return Err(Error::invalid(READ_ONLY));
+        }
+        session.define_all(vec![Parsed { text, statement }], id, false).await?;
+        return Ok(None);
+    }
     let mut statement = parse(text, client)?;
     if Effect::of(&statement) == Effect::Definition {
         return session.set(text, statement).await.map(|()| None);
     }
-    adapt(session, &mut statement, client).await?;
+    insert_stand_ins(session, &mut statement, client)?;
     Ok(Some(statement))
+}
+
+fn changes_views(statement: &Statement) -> bool {
+    match statement {
+        Statement::Statement(statement) => match &**statement {
+            Standard::CreateView(view) => !view.temporary && !view.materialized,
+            Standard::Drop { object_type, .. } => *object_type == ObjectType::View,
+            Standard::AlterTable(_) | Standard::Commit { .. } | Standard::CreateSchema { .. } => {
+                true
+            }
+            _ => false,
+        },
+        _ => false,
+    }
 }
 
 /// Refuses a statement that writes.
 fn parse(text: &str, client: &PostgresStatement) -> Result<Statement, Error> {
-    let mut statement = parse_postgres(text, &client.parameters)?;
+    let mut statement = parse_with_parameters(text, &client.parameters)?;
     if !matches!(statement, Statement::Reset(_))
         && standard(&mut statement).is_none_or(|it| Visit::visit(it, &mut Writes).is_break())
     {
@@ -62,18 +85,17 @@ fn parse(text: &str, client: &PostgresStatement) -> Result<Statement, Error> {
     Ok(statement)
 }
 
-/// Rewrites a statement in DataFusion's dialect, and adds what it needs of the catalog to the session.
-async fn adapt(
-    session: &mut Session,
+fn insert_stand_ins(
+    session: &Session,
     statement: &mut Statement,
     client: &PostgresStatement,
 ) -> Result<(), Error> {
-    let Some(statement) = standard(statement) else { return Ok(()) };
-    let needs = dialect::rewrite(statement, &session.context)?;
-    if client.describes && !client.parameters.is_empty() {
-        parameters::stand_ins::insert(statement, &session.context)?;
+    match standard(statement) {
+        Some(statement) if client.describes && !client.parameters.is_empty() => {
+            parameters::stand_ins::insert(statement, &session.context)
+        }
+        _ => Ok(()),
     }
-    Box::pin(catalog::provide(session, needs, &client.settings)).await
 }
 
 /// Breaks at whatever writes.

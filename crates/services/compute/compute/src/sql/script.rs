@@ -1,4 +1,54 @@
-//! Splits a text into statements, for the leader and for clients.
+//! Splits a text into statements and parses them, for the leader and for clients.
+
+/// Implements these methods of `Dialect` as true.
+macro_rules! supports {
+    ($($feature:ident),* $(,)?) => {
+        $(fn $feature(&self) -> bool { true })*
+    };
+}
+
+/// The optional syntax of the library that DataFusion plans.
+macro_rules! supports_additions {
+    () => {
+        supports!(
+            allow_extract_custom,
+            allow_extract_single_quotes,
+            support_map_literal_syntax,
+            supports_array_typedef_with_brackets,
+            supports_bitwise_shift_operators,
+            supports_comma_separated_trim,
+            supports_cte_without_as,
+            supports_data_type_signed_suffix,
+            supports_dictionary_syntax,
+            supports_empty_projections,
+            supports_explain_with_utility_options,
+            supports_extract_comma_syntax,
+            supports_filter_during_aggregation,
+            supports_from_first_select,
+            supports_group_by_expr,
+            supports_group_by_with_modifier,
+            supports_interval_options,
+            supports_limit_comma,
+            supports_named_fn_args_with_assignment_operator,
+            supports_parens_around_table_factor,
+            supports_pipe_operator,
+            supports_projection_trailing_commas,
+            supports_select_wildcard_except,
+            supports_select_wildcard_exclude,
+            supports_select_wildcard_ilike,
+            supports_select_wildcard_rename,
+            supports_select_wildcard_replace,
+            supports_struct_literal,
+            supports_values_as_table_factor,
+            supports_window_clause_named_window_reference,
+            supports_window_function_null_treatment_arg,
+        );
+    };
+}
+
+mod grammar;
+pub(super) mod legacy;
+mod tokens;
 
 use std::iter::Peekable;
 use std::ops::Range;
@@ -6,10 +56,12 @@ use std::str::CharIndices;
 
 use datafusion::sql::parser::{DFParserBuilder, Statement};
 use datafusion::sql::sqlparser::ast::Statement as Standard;
-use datafusion::sql::sqlparser::dialect::{Dialect, GenericDialect, PostgreSqlDialect};
+use datafusion::sql::sqlparser::dialect::Dialect;
 use datafusion::sql::sqlparser::keywords::Keyword;
-use datafusion::sql::sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer};
+use datafusion::sql::sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
 
+use self::grammar::Grammar;
+pub use self::tokens::tokenize;
 use super::chains::longest_chain;
 use super::limits::CHAINED_OPERATORS_MAX;
 use crate::error::Error;
@@ -28,7 +80,7 @@ pub enum Effect {
     Rows,
     /// It is a `COPY`.
     Output,
-    /// It creates, drops or sets something.
+    /// It creates, renames, drops or sets something, or begins or ends a transaction.
     Definition,
 }
 
@@ -47,9 +99,14 @@ impl Effect {
             Statement::CopyTo(_) => Self::Output,
             Statement::CreateExternalTable(_) | Statement::Reset(_) => Self::Definition,
             Statement::Statement(standard) => match **standard {
-                Standard::CreateView(_) | Standard::Drop { .. } | Standard::Set(_) => {
-                    Self::Definition
-                }
+                Standard::AlterTable(_)
+                | Standard::Commit { .. }
+                | Standard::CreateSchema { .. }
+                | Standard::CreateView(_)
+                | Standard::Drop { .. }
+                | Standard::Rollback { .. }
+                | Standard::Set(_)
+                | Standard::StartTransaction { .. } => Self::Definition,
                 _ => Self::Rows,
             },
             Statement::Explain(_) => Self::Rows,
@@ -79,7 +136,7 @@ pub fn requests(script: &str) -> Vec<&str> {
     let (mut requests, mut start) = (Vec::new(), 0);
     let count = statements.len();
     for (index, (place, tokens)) in statements.into_iter().enumerate() {
-        let Ok(statement) = parse_tokens(tokens, &GenericDialect) else { return vec![script] };
+        let Ok(statement) = parse_tokens(tokens) else { return vec![script] };
         if Effect::of(&statement) != Effect::Definition && index + 1 < count {
             requests.push(&script[start..place.end]);
             start = place.end;
@@ -99,29 +156,30 @@ pub fn split_last(text: &str) -> Option<(&str, &str)> {
 /// The statements of a text that ends with a semicolon or has none; `None` while more must be typed.
 #[must_use]
 pub fn complete_statements(text: &str) -> Option<Vec<&str>> {
-    let tokens = match Tokenizer::new(&GenericDialect, text).tokenize() {
+    let tokens = match tokenize(text) {
         Ok(tokens) => tokens,
         Err(error) if error.message.contains("Unterminated") || error.message.contains("EOF") => {
             return None;
         }
         Err(_) => return Some(vec![text]),
     };
-    let last = tokens.iter().rfind(|token| !matches!(token, Token::Whitespace(_)));
-    let statements = split(text).ok().filter(|_| last.is_none_or(|it| *it == Token::SemiColon))?;
+    let is_complete = tokens.last().is_none_or(|last| last.token == Token::SemiColon);
+    let statements = split(text).ok().filter(|_| is_complete)?;
     Some(statements.into_iter().map(|(place, _)| &text[place]).collect())
 }
 
 pub(super) fn parse(text: &str) -> Result<Vec<Parsed<'_>>, Error> {
     let parsed = |(place, tokens): (Range<usize>, _)| {
-        Ok(Parsed { text: &text[place], statement: parse_tokens(tokens, &GenericDialect)? })
+        Ok(Parsed { text: &text[place], statement: parse_tokens(tokens)? })
     };
     split(text)?.into_iter().map(parsed).collect()
 }
 
-/// Parses one statement in PostgreSQL's syntax. Each parameter that is not empty is an expression, and replaces its `$1`.
-pub(super) fn parse_postgres(text: &str, parameters: &[String]) -> Result<Statement, Error> {
-    let (dialect, mut tokens, mut bytes) = (&PostgreSqlDialect {}, Vec::new(), text.len());
-    for token in with_limits_for_fetches(tokenize(text, dialect)?) {
+/// Parses one statement. Each parameter that is not empty is an expression, and replaces its `$1`.
+pub(super) fn parse_with_parameters(text: &str, parameters: &[String]) -> Result<Statement, Error> {
+    let mut tokens = Vec::new();
+    let mut bytes = text.len();
+    for token in tokens_of(text)? {
         let number = if let Token::Placeholder(name) = &token.token {
             name[1..].parse::<usize>().ok()
         } else {
@@ -140,12 +198,10 @@ pub(super) fn parse_postgres(text: &str, parameters: &[String]) -> Result<Statem
             )));
         }
         tokens.extend(
-            tokenize(parameter, dialect)?
-                .into_iter()
-                .map(|it| TokenWithSpan { span: token.span, ..it }),
+            tokens_of(parameter)?.into_iter().map(|it| TokenWithSpan { span: token.span, ..it }),
         );
     }
-    parse_tokens(tokens, dialect)
+    parse_tokens(tokens)
 }
 
 /// Turns `FETCH FIRST count ROWS ONLY` into `LIMIT count`. The parser takes only a literal as the count of the former.
@@ -176,15 +232,12 @@ fn with_limits_for_fetches(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
 /// The place and the tokens of a statement.
 type Tokenized = (Range<usize>, Vec<TokenWithSpan>);
 
-fn tokenize(text: &str, dialect: &dyn Dialect) -> Result<Vec<TokenWithSpan>, Error> {
-    let tokens = Tokenizer::new(dialect, text).tokenize_with_location();
-    let mut tokens = tokens.map_err(|error| Error::invalid(format!("SQL error: {error}")))?;
-    tokens.retain(|it| !matches!(it.token, Token::Whitespace(_)));
-    Ok(tokens)
+pub(super) fn tokens_of(text: &str) -> Result<Vec<TokenWithSpan>, Error> {
+    tokenize(text).map_err(|error| Error::invalid(format!("SQL error: {error}")))
 }
 
 fn split(text: &str) -> Result<Vec<Tokenized>, Error> {
-    let (tokens, mut offsets) = (tokenize(text, &GenericDialect)?, Offsets::of(text));
+    let (tokens, mut offsets) = (tokens_of(text)?, Offsets::of(text));
     let statements = tokens.split(|it| it.token == Token::SemiColon).filter_map(|tokens| {
         let (first, last) = (tokens.first()?, tokens.last()?);
         Some((offsets.at(first.span.start)..offsets.at(last.span.end), tokens.to_vec()))
@@ -192,7 +245,31 @@ fn split(text: &str) -> Result<Vec<Tokenized>, Error> {
     Ok(statements.collect())
 }
 
-fn parse_tokens(mut tokens: Vec<TokenWithSpan>, dialect: &dyn Dialect) -> Result<Statement, Error> {
+fn parse_tokens(tokens: Vec<TokenWithSpan>) -> Result<Statement, Error> {
+    let grammar = Grammar::for_tokens(tokens.len());
+    parse_in(&grammar, without_materialization(tokens))
+}
+
+/// Drops the hint in `WITH name AS [NOT] MATERIALIZED (...)`, which changes no result.
+fn without_materialization(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
+    use Keyword::{AS, MATERIALIZED, NOT};
+    let mut kept: Vec<TokenWithSpan> = Vec::with_capacity(tokens.len());
+    for token in tokens {
+        if token.token == Token::LParen {
+            let keywords = Vec::from_iter(kept.iter().rev().take(3).map(keyword));
+            match keywords[..] {
+                [MATERIALIZED, AS, ..] => kept.truncate(kept.len() - 1),
+                [MATERIALIZED, NOT, AS] => kept.truncate(kept.len() - 2),
+                _ => {}
+            }
+        }
+        kept.push(token);
+    }
+    kept
+}
+
+fn parse_in(dialect: &dyn Dialect, tokens: Vec<TokenWithSpan>) -> Result<Statement, Error> {
+    let mut tokens = with_limits_for_fetches(tokens);
     if longest_chain(&tokens) > CHAINED_OPERATORS_MAX {
         return Err(Error::invalid(format!(
             "the statement chains more than {CHAINED_OPERATORS_MAX} operators: use IN, VALUES or a table"
@@ -240,6 +317,20 @@ pub(super) fn keyword(token: &TokenWithSpan) -> Keyword {
         Token::Word(word) => word.keyword,
         _ => Keyword::NoKeyword,
     }
+}
+
+/// A text with other words at these places, which do not overlap.
+pub(super) fn replaced(text: &str, mut edits: Vec<(Span, String)>) -> String {
+    edits.sort_by_key(|(span, _)| span.start);
+    let mut offsets = Offsets::of(text);
+    let mut result = String::new();
+    let mut copied = 0;
+    for (span, words) in edits {
+        result += &text[copied..offsets.at(span.start)];
+        result += &words;
+        copied = offsets.at(span.end);
+    }
+    result + &text[copied..]
 }
 
 /// Converts ascending lines and columns to offsets in bytes.

@@ -14,9 +14,12 @@ use datafusion::execution::SessionState;
 use datafusion::logical_expr::{Expr, LogicalPlanBuilder, TableType, lit};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
-use datafusion::sql::sqlparser::ast::{self, ExprWithAlias, FunctionArg, FunctionArgExpr};
+use datafusion::sql::sqlparser::ast::{
+    self, ExprWithAlias, FunctionArg, FunctionArgExpr, TimezoneInfo,
+};
 
-use crate::time::Zone;
+use super::syntax::cast;
+use crate::time::{Zone, is_instant, is_point, series_type};
 
 pub(super) const FUNCTIONS: [&str; 2] = ["generate_series", "range"];
 
@@ -25,12 +28,39 @@ pub(super) fn table(
     function: &str,
     arguments: &[FunctionArg],
 ) -> Result<Arc<dyn TableProvider>> {
-    let arguments: Vec<_> =
-        arguments.iter().map(|it| constant(state, it)).collect::<Result<_>>()?;
+    let constants = |arguments: &[FunctionArg]| {
+        arguments.iter().map(|argument| constant(state, argument)).collect::<Result<Vec<_>>>()
+    };
+    let mut values = constants(arguments)?;
+    if function == "generate_series"
+        && let Some(typed) = as_times(arguments, &values)
+    {
+        values = constants(&typed)?;
+    }
     Ok(Arc::new(Series(
         state.table_functions()[function]
-            .create_table_provider_with_args(TableFunctionArgs::new(&arguments, state))?,
+            .create_table_provider_with_args(TableFunctionArgs::new(&values, state))?,
     )))
+}
+
+/// Casts the arguments of a series of times, which may be dates or quoted literals. `None` for other series.
+fn as_times(arguments: &[FunctionArg], values: &[Expr]) -> Option<Vec<FunctionArg>> {
+    let [start, stop, _] = values else { return None };
+    let bounds = [start.as_literal()?.data_type(), stop.as_literal()?.data_type()];
+    if !bounds.iter().any(is_point) {
+        return None;
+    }
+    let is_of_instants = is_instant(&series_type(&bounds, &Zone::UTC));
+    let zone = if is_of_instants { TimezoneInfo::Tz } else { TimezoneInfo::None };
+    let bound = ast::DataType::Timestamp(Some(9), zone);
+    let types = [bound.clone(), bound, ast::DataType::Interval { fields: None, precision: None }];
+    let typed = arguments.iter().zip(types).map(|(argument, to)| match argument {
+        FunctionArg::Unnamed(FunctionArgExpr::Expr(value)) => {
+            Some(FunctionArg::Unnamed(cast(value.clone(), to).into()))
+        }
+        _ => None,
+    });
+    typed.collect()
 }
 
 fn constant(state: &SessionState, argument: &FunctionArg) -> Result<Expr> {

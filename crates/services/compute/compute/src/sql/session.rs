@@ -2,11 +2,15 @@
 //!
 //! # Invariants
 //! - A stored definition is planned anew for each request that names it, with the rights of that request's user.
+//! - A query sees the stored definitions of one moment.
 //! - Every plan comes from [`Session::plan`], which refuses what would write or define on its own.
+
+mod legacy_names;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use datafusion::arrow::datatypes::FieldRef;
 use datafusion::common::TableReference;
 use datafusion::common::tree_node::TreeNode;
 use datafusion::execution::context::SQLOptions;
@@ -17,24 +21,31 @@ use datafusion::sql::planner::object_name_to_table_reference;
 use datafusion::sql::sqlparser::ast::ObjectName;
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use synod_files_server::{Definition, Files};
+use synod_files_server::{Definition, DefinitionDialect, DefinitionDraft, Files};
+use tokio::sync::OnceCell;
 
 use super::definition::{Create, noun};
 use super::frames;
 use super::limits::VIEW_DEPTH_MAX;
 use super::planning;
+use super::postgres::columns::{
+    Reader, has_unnamed_columns, is_collision, lacks_value, name_columns, name_series_values,
+};
 use super::postgres::recursion::may_recurse;
+use super::postgres::{catalog, dialect};
 use super::script::parse;
 use super::settings::is_harmless;
 use super::syntax;
 use super::table_functions::TableFunctions;
-use super::view::ViewWithFractions;
+use super::view::PlannedView;
 use crate::error::Error;
 use crate::scope::Scope;
 use crate::session::with_final_types;
 use crate::tables;
 use crate::time::Zone;
-use crate::wire::{KeySpaceToken, SqlSession, TemporaryDefinition};
+use crate::wire::{
+    KeySpaceToken, PostgresSetting, SqlSession, SqlTransaction, TemporaryDefinition,
+};
 
 /// The names of tables and views.
 pub(super) type Names = BTreeSet<String>;
@@ -48,8 +59,20 @@ pub(super) struct Session {
     pub(super) created: BTreeMap<String, Create>,
     /// Whether this request has changed stored definitions.
     pub(super) has_stored: bool,
+    /// Whether the client keeps the session for further requests.
+    pub(super) continues: bool,
+    /// The changes since `BEGIN`.
+    pub(super) transaction: Option<SqlTransaction>,
+    /// See [`Session::draft`]. It is held only while a statement is planned.
+    pub(super) draft: OnceCell<DefinitionDraft>,
     /// Whether the request asks for the types of parameters. Those beside a view's column get the type that `DESCRIBE` shows.
     pub(super) infers_parameters: bool,
+    /// The settings of a client of PostgreSQL's protocol. `None` for other clients.
+    pub(super) connection: Option<Vec<PostgresSetting>>,
+    /// Whether definitions are being planned only for their columns.
+    only_describes: bool,
+    /// Whether the last definition that was loaded could not be planned.
+    has_failed_view: bool,
     /// The `SET` statement of each setting.
     settings: BTreeMap<String, String>,
     /// What `context` has, each with all definitions that it uses.
@@ -69,7 +92,13 @@ impl Session {
             temporary: BTreeMap::new(),
             created: BTreeMap::new(),
             has_stored: false,
+            continues: false,
+            transaction: None,
+            draft: OnceCell::new(),
             infers_parameters: false,
+            connection: None,
+            only_describes: false,
+            has_failed_view: false,
             settings: BTreeMap::new(),
             loaded: BTreeMap::new(),
             loading: Vec::new(),
@@ -90,6 +119,7 @@ impl Session {
         for TemporaryDefinition { name, text } in &state.definitions {
             self.temporary.insert(name.clone(), Create::parse(text)?);
         }
+        self.transaction.clone_from(&state.transaction);
         Ok(())
     }
 
@@ -101,6 +131,7 @@ impl Session {
         SqlSession {
             settings: self.settings.values().cloned().collect(),
             definitions: self.temporary.iter().map(definition).collect(),
+            transaction: self.transaction.clone(),
         }
     }
 
@@ -115,9 +146,7 @@ impl Session {
             set.value = Zone::named(&set.value)?.name();
         }
         // Definitions are planned with the settings.
-        for name in Vec::from_iter(self.loaded.keys().cloned()) {
-            self.unload(&name)?;
-        }
+        self.unload_all()?;
         let (name, value) = match &plan {
             LogicalPlan::Statement(Planned::SetVariable(set)) => {
                 (&set.variable, Some(set.value.as_str()))
@@ -149,7 +178,10 @@ impl Session {
 
     /// Plans a statement that only reads.
     pub(super) async fn plan(&mut self, statement: Statement) -> Result<LogicalPlan, Error> {
-        let (plan, _) = self.plan_any(statement).await?;
+        let reader = if self.connection.is_some() { Reader::Connection } else { Reader::Header };
+        let (plan, _) = self.plan_with_names(statement, reader).await?;
+        self.draft.take();
+        self.scope.storage.release_snapshot();
         only_reads(&plan)?;
         let is_recursive =
             plan.exists(|node| Ok(matches!(node, LogicalPlan::RecursiveQuery(_))))?;
@@ -161,8 +193,44 @@ impl Session {
         Ok(plan)
     }
 
+    /// Only planning shows whether a `*` repeats a name, or whether `value` means the column of a series. So there may be a second
+    /// attempt with other names.
+    async fn plan_with_names(
+        &mut self,
+        mut statement: Statement,
+        reader: Reader,
+    ) -> Result<(LogicalPlan, Names), Error> {
+        let mut first = statement.clone();
+        if let Some(standard) = syntax::standard(&mut first) {
+            name_columns(standard, reader, false);
+        }
+        let first_error = match self.plan_any(first).await {
+            Ok(planned) => return Ok(planned),
+            Err(error) => error,
+        };
+        let text = first_error.to_string();
+        match syntax::standard(&mut statement) {
+            // The fault is in a view, which has had its own second attempt.
+            _ if self.has_failed_view => return Err(first_error),
+            Some(standard) if is_collision(&text) => name_columns(standard, reader, true),
+            Some(standard) if lacks_value(&text) => {
+                name_series_values(standard);
+                name_columns(standard, reader, false);
+            }
+            _ => return Err(first_error),
+        }
+        match self.plan_any(statement).await {
+            Err(error) if error.is_invalid() => Err(first_error),
+            planned => planned,
+        }
+    }
+
     /// Also returns the definitions that the statement uses, directly or not.
     async fn plan_any(&mut self, mut statement: Statement) -> Result<(LogicalPlan, Names), Error> {
+        let needs = match syntax::standard(&mut statement) {
+            Some(standard) => dialect::rewrite(standard, &self.context)?,
+            None => catalog::Needs::default(),
+        };
         syntax::correct(&mut statement)?;
         frames::compute_offsets(&mut statement, &self.context)?;
         self.functions.replace_calls(&self.scope, &self.context, &mut statement).await?;
@@ -175,6 +243,8 @@ impl Session {
                 }
             }
         }
+        // A view has other needs, so the catalog comes after all of them.
+        Box::pin(catalog::provide(self, needs)).await?;
         let plan = planning::plan(&self.context.state(), statement).await?;
         Ok((plan, used))
     }
@@ -197,6 +267,7 @@ impl Session {
                 self.loading.push(name.clone());
                 let built = self.build(&name, &create).await;
                 self.loading.pop();
+                self.has_failed_view = built.is_err();
                 let is_named_by_user = self.loading.is_empty();
                 built.map_err(|it| {
                     if is_named_by_user {
@@ -211,51 +282,117 @@ impl Session {
         loading.boxed()
     }
 
-    async fn find(&self, name: &str) -> Result<Option<Create>, Error> {
+    /// The columns of a definition. One that the user cannot open has none, so that it does not hide the other tables.
+    ///
+    /// A view that lists columns is among those that it lists. There it is planned without any, and forgotten afterwards.
+    pub(super) async fn fields_of(&mut self, name: &str) -> Result<Vec<FieldRef>, Error> {
+        if self.only_describes {
+            return Ok(Vec::new());
+        }
+        let known = Names::from_iter(self.loaded.keys().cloned());
+        let loading = std::mem::take(&mut self.loading);
+        self.only_describes = true;
+        let loaded = self.load(name.to_owned()).await;
+        self.only_describes = false;
+        self.has_failed_view = false;
+        self.loading = loading;
+        match loaded {
+            Err(error) if error.is_unavailable() => return Err(error),
+            Err(error) => self.scope.notice(error.to_string()),
+            Ok(_) => {}
+        }
+        let table = self.context.table_provider(TableReference::bare(name)).await;
+        if !self.loading.is_empty() {
+            for added in &Names::from_iter(self.loaded.keys().cloned()) - &known {
+                self.unload(&added)?;
+            }
+        }
+        Ok(table.map(|table| table.schema().fields().to_vec()).unwrap_or_default())
+    }
+
+    pub(super) async fn find(&self, name: &str) -> Result<Option<Create>, Error> {
         match self.temporary.get(name) {
             Some(create) => Ok(Some(create.clone())),
-            None => self.stored(name).await?.map(|it| Create::parse(&it.text)).transpose(),
+            None => self.stored(name).await?.as_ref().map(Create::of_stored).transpose(),
         }
     }
 
     /// Plans a definition and puts it into the context, in place of another. Returns the definitions that it uses.
     pub(super) async fn build(&mut self, name: &str, create: &Create) -> Result<Names, Error> {
-        let (mut plan, used) = self.plan_any(create.statement(name)).await?;
-        let mut with_fractions = None;
-        if let LogicalPlan::Ddl(DdlStatement::CreateView(view)) = &mut plan {
-            only_reads(&view.input)?;
-            let typed = self.with_final_types(view.input.as_ref().clone())?;
-            with_fractions =
-                ViewWithFractions::of(view, &typed).filter(|_| !self.infers_parameters);
-            view.input = typed.into();
-        }
-        self.unload(name)?;
-        let registered = match with_fractions {
-            Some(view) => {
-                self.context.register_table(TableReference::bare(name), Arc::new(view)).map(drop)
-            }
-            None => self.context.execute_logical_plan(plan).await.map(drop),
+        let statement = create.statement(name);
+        let is_legacy = create.dialect == DefinitionDialect::DataFusion;
+        let (plan, used) = if is_legacy {
+            self.plan_any(statement).await?
+        } else {
+            self.plan_with_names(statement, Reader::View).await?
         };
-        registered.map_err(Error::of_planning)?;
+        if let LogicalPlan::Ddl(DdlStatement::CreateView(view)) = plan {
+            let mut query = Arc::unwrap_or_clone(view.input);
+            if is_legacy && create.query().is_some_and(has_unnamed_columns) {
+                query = Box::pin(self.with_legacy_names(query, create.statement(name))).await?;
+            }
+            self.register_view(name, query)?;
+        } else {
+            self.unload(name)?;
+            self.context.execute_logical_plan(plan).await.map_err(Error::of_planning)?;
+        }
         self.loaded.insert(name.to_owned(), used.clone());
         Ok(used)
     }
 
-    pub(super) fn unload(&mut self, name: &str) -> Result<(), Error> {
-        self.loaded.remove(name);
+    /// DataFusion's own `CREATE VIEW` would refuse the subqueries that only our corrections can run.
+    fn register_view(&mut self, name: &str, query: LogicalPlan) -> Result<(), Error> {
+        only_reads(&query)?;
+        let typed = self.with_final_types(query.clone())?;
+        let written = if self.infers_parameters { typed.clone() } else { query };
+        let view = Arc::new(PlannedView::new(written, typed)?);
+        self.unload(name)?;
         self.context
-            .deregister_table(TableReference::bare(name))
+            .register_table(TableReference::bare(name), view)
             .map(drop)
             .map_err(Error::of_planning)
     }
 
+    /// Takes a definition out of the context, with the views that were planned with it.
+    pub(super) fn unload(&mut self, name: &str) -> Result<(), Error> {
+        let users = self.loaded.iter().filter(|(_, used)| used.contains(name));
+        let users = Vec::from_iter(users.map(|(user, _)| user.clone()));
+        for name in users.iter().map(String::as_str).chain([name]) {
+            self.loaded.remove(name);
+            self.context
+                .deregister_table(TableReference::bare(name))
+                .map_err(Error::of_planning)?;
+        }
+        Ok(())
+    }
+
+    fn unload_all(&mut self) -> Result<(), Error> {
+        Vec::from_iter(self.loaded.keys().cloned()).iter().try_for_each(|name| self.unload(name))
+    }
+
+    /// Has later statements read the definitions anew.
+    pub(super) fn forget_definitions(&mut self) -> Result<(), Error> {
+        self.created.clear();
+        self.draft.take();
+        self.unload_all()
+    }
+
+    /// The owner of new definitions.
+    pub(super) fn user(&self) -> &str {
+        self.scope.access.user().unwrap_or_default()
+    }
+
     /// The name of a definition, as a statement gives it.
     pub(super) fn name(&self, name: &ObjectName) -> Result<String, Error> {
+        let mut name = name.clone();
+        dialect::drop_database(&mut name);
         let folds = self.context.copied_config().options().sql_parser.enable_ident_normalization;
         let reference =
             object_name_to_table_reference(name.clone(), folds).map_err(Error::of_planning)?;
         self.name_in(&reference).ok_or_else(|| {
-            Error::invalid(format!("{name}: there are no schemas: use a plain name"))
+            Error::invalid(format!(
+                "{name}: other schemas than public are not supported: use a plain name"
+            ))
         })
     }
 
@@ -277,9 +414,14 @@ impl Session {
     }
 
     pub(super) async fn stored(&self, name: &str) -> Result<Option<Definition>, Error> {
-        let Some(files) = self.files().filter(|_| self.is_storable(name)) else { return Ok(None) };
-        let found = files.definition(&self.scope.access, name).await;
-        found.map_err(|error| Error::from(error).about(format!("cannot look up the table {name}")))
+        if !self.is_storable(name) {
+            return Ok(None);
+        }
+        let found = async {
+            let Some(draft) = self.draft().await? else { return Ok(None) };
+            Ok(draft.get(name).map_err(synod_files_server::Error::from)?)
+        };
+        found.await.map_err(|error: Error| error.about(format!("cannot look up the table {name}")))
     }
 }
 
@@ -293,6 +435,6 @@ fn only_reads(plan: &LogicalPlan) -> Result<(), Error> {
 pub(super) fn unsupported() -> Error {
     Error::invalid(
         "this statement is not supported: there are queries and their EXPLAIN, COPY (query) TO 's3://...', CREATE EXTERNAL TABLE, \
-         CREATE VIEW, DROP, SET, SHOW and DESCRIBE",
+         CREATE VIEW, ALTER ... RENAME TO, DROP, BEGIN, COMMIT, ROLLBACK, SET, SHOW and DESCRIBE",
     )
 }

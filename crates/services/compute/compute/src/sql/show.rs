@@ -1,4 +1,4 @@
-//! Answers `SHOW TABLES`, `SHOW VIEWS` and `SHOW CREATE`, without opening any table.
+//! Answers `SHOW TABLES`, `SHOW VIEWS` and `SHOW CREATE`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,16 +7,20 @@ use datafusion::arrow::array::{ArrayRef, BooleanArray, RecordBatch, StringArray}
 use datafusion::error::DataFusionError;
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{ObjectName, ShowCreateObject, Statement as Standard};
-use synod_files_server::DefinitionKind;
+use synod_files_server::{Definition, DefinitionDialect, DefinitionKind};
 
 use super::define::absent;
-use super::definition::noun;
+use super::definition::{Create, noun};
+use super::postgres::columns::has_unnamed_columns;
 use super::session::Session;
 use crate::error::Error;
 
 impl Session {
     /// `None` for other statements.
-    pub(super) async fn show(&self, statement: &Statement) -> Result<Option<RecordBatch>, Error> {
+    pub(super) async fn show(
+        &mut self,
+        statement: &Statement,
+    ) -> Result<Option<RecordBatch>, Error> {
         let Statement::Statement(standard) = statement else { return Ok(None) };
         let columns = match &**standard {
             Standard::ShowTables { show_options, .. }
@@ -42,11 +46,8 @@ impl Session {
     ) -> Result<Vec<(&'static str, ArrayRef)>, Error> {
         // By name, and whether it is temporary.
         let mut rows = BTreeMap::new();
-        if let Some(files) = self.files() {
-            let stored = files.definitions(&self.scope.access).await?.into_iter();
-            rows.extend(stored.map(|it| {
-                ((it.name, false), (it.kind, Some(it.owner).filter(|it| !it.is_empty())))
-            }));
+        for Definition { name, kind, owner, .. } in self.definitions().await? {
+            rows.insert((name, false), (kind, Some(owner).filter(|owner| !owner.is_empty())));
         }
         rows.extend(
             self.temporary.iter().map(|(name, it)| ((name.clone(), true), (it.kind, None))),
@@ -60,16 +61,36 @@ impl Session {
         ])
     }
 
-    async fn text_of(&self, name: &ObjectName) -> Result<Vec<(&'static str, ArrayRef)>, Error> {
+    async fn text_of(&mut self, name: &ObjectName) -> Result<Vec<(&'static str, ArrayRef)>, Error> {
         let name = self.name(name)?;
         let text = match self.temporary.get(&name) {
             Some(create) => create.text.clone(),
-            None => self.stored(&name).await?.ok_or_else(|| absent(&name))?.text,
+            None => {
+                let stored = self.stored(&name).await?.ok_or_else(|| absent(&name))?;
+                self.current_text(&stored).await?
+            }
         };
         Ok(vec![
             ("name", texts([Some(name.as_str())])),
             ("definition", texts([Some(text.as_str())])),
         ])
+    }
+
+    /// The statement that would create the same definition today.
+    pub(super) async fn current_text(&mut self, stored: &Definition) -> Result<String, Error> {
+        if stored.dialect == DefinitionDialect::Postgres {
+            return Ok(stored.text.clone());
+        }
+        let create = Create::of_stored(stored)?;
+        let mut columns = Vec::new();
+        // Only the plan has the names of such columns.
+        if create.query().is_some_and(has_unnamed_columns) && !create.lists_columns() {
+            let fields = self.fields_of(&stored.name).await?;
+            if fields.iter().any(|field| field.name().contains(['(', '[', ' ', '.'])) {
+                columns.extend(fields.iter().map(|field| field.name().clone()));
+            }
+        }
+        create.current_text(columns)
     }
 }
 

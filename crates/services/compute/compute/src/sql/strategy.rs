@@ -4,6 +4,8 @@
 //! of one task, which only pays for large inputs. So a query first runs the cheapest way that suits it, and if that runs out
 //! of memory, once more in the way that needs the least.
 
+use std::sync::Arc;
+
 use ballista_core::serde::protobuf::PartitionLocation;
 use ballista_scheduler::scheduler_server::event::SubmitPlan;
 use datafusion::common::ScalarValue;
@@ -11,6 +13,7 @@ use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::datasource::source_as_provider;
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::{Expr, LogicalPlan};
+use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_planner::{DefaultPhysicalPlanner, PhysicalPlanner};
 use datafusion::prelude::SessionContext;
 use tonic::Status;
@@ -102,46 +105,67 @@ pub(super) async fn run(
     plan: LogicalPlan,
     replies: &Replies,
 ) -> Result<Finished, Status> {
-    let submit = async |state: SessionState, plan: SubmitPlan| {
+    // The scheduler gets finished plans, because nothing could cancel its own planning.
+    let submit = async |plan: Arc<dyn ExecutionPlan>, state: SessionState| {
         let (leader_term, context) =
             (session.scope.leader_term.clone(), SessionContext::new_with_state(state));
+        let plan = SubmitPlan::Physical(plan);
         let mut job = SubmittedJob::submit(leader_term, "sql", context, plan).await?;
         let parts = job.finish(replies).await?;
         Ok::<_, Status>((job, parts))
     };
-    if let Some((state, cheapest)) = off_engine_threads(cheapest(session, &plan)).await? {
-        match submit(state, cheapest).await {
+    let state = session.context.state();
+    let optimized = off_engine_threads(async { optimize(&state, &plan) }).await?;
+    if let Some((plan, state)) =
+        off_engine_threads(cheapest(session, state.clone(), &optimized)).await?
+    {
+        match submit(plan, state).await {
             Err(status) if is_out_of_memory(&status) => session.scope.notice(FALLBACK_NOTICE),
             ended => return ended,
         }
     }
-    submit(session.context.state(), SubmitPlan::Logical(plan)).await
+    let plan = off_engine_threads(in_stages(&state, &optimized)).await?;
+    submit(plan, state).await
+}
+
+fn optimize(state: &SessionState, plan: &LogicalPlan) -> Result<LogicalPlan, Error> {
+    let optimized = state.optimize(plan).map_err(Error::of_planning)?;
+    check_constants(&optimized)?;
+    Ok(optimized)
+}
+
+async fn in_stages(
+    state: &SessionState,
+    optimized: &LogicalPlan,
+) -> Result<Arc<dyn ExecutionPlan>, Error> {
+    state.query_planner().create_physical_plan(optimized, state).await.map_err(Error::of_planning)
 }
 
 /// `None` if nothing is cheaper than the way that needs the least memory.
 async fn cheapest(
     session: &Session,
-    plan: &LogicalPlan,
-) -> Result<Option<(SessionState, SubmitPlan)>, Error> {
-    let mut state = session.context.state();
-    let optimized = state.optimize(plan).map_err(Error::of_planning)?;
-    check_constants(&optimized)?;
-    let Shape { has_joins, cost_bytes } = Shape::of(&optimized)?;
+    mut state: SessionState,
+    optimized: &LogicalPlan,
+) -> Result<Option<(Arc<dyn ExecutionPlan>, SessionState)>, Error> {
+    let Shape { has_joins, cost_bytes } = Shape::of(optimized)?;
     state.config_mut().options_mut().optimizer.prefer_hash_join = true;
     let engine = state.config().get_extension::<EngineConfig>().expect("every session has it");
-    if cost_bytes.is_some_and(|it| it < engine.single_task_bytes_max)
+    if cost_bytes.is_some_and(|bytes| bytes < engine.single_task_bytes_max)
         && !session.has_set_partitions()
     {
         let mut state = state.clone();
         state.config_mut().options_mut().execution.target_partitions = engine.task_threads;
         // The session's own planner gives up joins that only stages cannot run.
         let physical =
-            DefaultPhysicalPlanner::default().create_physical_plan(&optimized, &state).await;
+            DefaultPhysicalPlanner::default().create_physical_plan(optimized, &state).await;
         let physical = physical.map_err(Error::of_planning)?;
         let codec = session.scope.leader_term.sessions().codec();
         if let Some(task) = SingleTaskExec::of(physical, codec.physical_extension_codec()) {
-            return Ok(Some((state, SubmitPlan::Physical(task))));
+            return Ok(Some((task, state)));
         }
     }
-    Ok(has_joins.then(|| (state, SubmitPlan::Logical(plan.clone()))))
+    if !has_joins {
+        return Ok(None);
+    }
+    Ok(Some((in_stages(&state, optimized).await?, state)))
 }

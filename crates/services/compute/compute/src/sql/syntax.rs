@@ -2,30 +2,37 @@
 
 mod case_results;
 mod clauses;
+mod complexity;
 mod conditions;
 mod functions;
-mod merged_columns;
+mod json;
+mod literals;
+mod numbers;
+mod set_returning;
 mod sort_keys;
 mod using;
 mod windows;
+mod with_queries;
 
 use std::ops::ControlFlow;
 
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, CastKind, CharacterLength, DataType, ExactNumberInfo, Expr, Function,
-    FunctionArg, FunctionArgumentList, FunctionArguments, Ident, Interval, LimitClause, ObjectName,
-    Query, Select, Set, SetExpr, Statement as Standard, TableFactor, Value, ValueWithSpan,
-    VisitMut, VisitorMut, visit_expressions,
+    BinaryOperator, CastKind, DataType, ExactNumberInfo, Expr, Function, FunctionArg,
+    FunctionArgExpr, FunctionArgumentList, FunctionArguments, Ident, LimitClause, ObjectName,
+    Query, Select, Set, SetExpr, Statement as Standard, TableFactor, Value, VisitorMut,
+    visit_expressions,
 };
 use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::parser::Parser;
 
 pub(super) use self::case_results::put_typed_results_first;
 pub(super) use self::clauses::name_unnested_columns;
+pub(super) use self::complexity::{limit_cost, rewrite_bounded};
 pub(super) use self::functions::cast_lengths;
-pub(super) use self::merged_columns::UnqualifiedNames;
 pub(super) use self::sort_keys::with_selected_sort_keys;
+pub(super) use self::using::{MergedValuePlanner, spell_out_merged_columns};
+pub(super) use self::with_queries::mark_repeated_queries;
 use crate::error::Error;
 
 /// The statement, or the one that it explains, unless it is one of DataFusion's own.
@@ -48,20 +55,17 @@ pub(super) fn correct(statement: &mut Statement) -> Result<(), Error> {
             values: vec![take(value)],
         });
     }
-    statement.visit(&mut Corrector { depth: 0 }).break_value().map_or(Ok(()), Err)
+    json::correct(statement)?;
+    rewrite_bounded(statement, &mut Corrector)
 }
 
-struct Corrector {
-    /// The number of queries around what is visited.
-    depth: usize,
-}
+struct Corrector;
 
 impl VisitorMut for Corrector {
     type Break = Error;
 
     fn post_visit_select(&mut self, select: &mut Select) -> ControlFlow<Error> {
-        correct_select(select, self.depth > 1)
-            .map_or_else(ControlFlow::Break, ControlFlow::Continue)
+        correct_select(select).map_or_else(ControlFlow::Break, ControlFlow::Continue)
     }
 
     fn post_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<Error> {
@@ -71,16 +75,11 @@ impl VisitorMut for Corrector {
     }
 
     fn pre_visit_expr(&mut self, expression: &mut Expr) -> ControlFlow<Error> {
+        functions::correct_accesses(expression);
         conditions::expand_rows(expression).map_or_else(ControlFlow::Break, ControlFlow::Continue)
     }
 
-    fn pre_visit_query(&mut self, _: &mut Query) -> ControlFlow<Error> {
-        self.depth += 1;
-        ControlFlow::Continue(())
-    }
-
     fn post_visit_query(&mut self, query: &mut Query) -> ControlFlow<Error> {
-        self.depth -= 1;
         if let Err(error) = windows::spell_out_in_order(query) {
             return ControlFlow::Break(error);
         }
@@ -100,9 +99,12 @@ impl VisitorMut for Corrector {
     }
 
     fn post_visit_expr(&mut self, expression: &mut Expr) -> ControlFlow<Error> {
-        use CharacterLength::IntegerLength;
-        conditions::regroup(expression);
-        functions::correct(expression);
+        if let Err(error) =
+            functions::correct(expression).and_then(|()| literals::correct(expression))
+        {
+            return ControlFlow::Break(error);
+        }
+        numbers::correct(expression);
         match expression {
             Expr::AtTimeZone { timestamp, time_zone } => {
                 *expression = call("timezone", [take(time_zone), take(timestamp)])
@@ -114,50 +116,21 @@ impl VisitorMut for Corrector {
             Expr::BinaryOp { left, op: BinaryOperator::PGExp, right } => {
                 *expression = call("power", [take(left), take(right)])
             }
-            &mut Expr::Cast {
-                data_type:
-                    DataType::Varchar(Some(IntegerLength { length, .. }))
-                    | DataType::Char(Some(IntegerLength { length, .. })),
-                ..
-            } => {
-                *expression = call("left", [take(expression), number(length)]);
-            }
-            Expr::Interval(Interval { value: text, leading_field: None, .. })
-            | Expr::Cast {
-                expr: text, data_type: DataType::Interval { fields: None, .. }, ..
-            } => {
-                if let Expr::Value(ValueWithSpan {
-                    value: Value::SingleQuotedString(text), ..
-                }) = &mut **text
-                {
-                    *text = Vec::from_iter(text.split(' ').map(with_units)).join(" ");
-                    text.extend(text.parse::<f64>().map(|_| " seconds"));
-                }
-            }
             Expr::Cast {
                 data_type: float @ DataType::Float(ExactNumberInfo::Precision(25..)),
                 ..
             } => *float = DataType::DoublePrecision,
-            Expr::Value(literal) => {
-                if let Some(exact) = long_number(&literal.value) {
-                    *expression = exact;
-                }
-            }
             _ => {}
         }
         ControlFlow::Continue(())
     }
 }
 
-fn correct_select(select: &mut Select, is_subquery: bool) -> Result<(), Error> {
+fn correct_select(select: &mut Select) -> Result<(), Error> {
     windows::spell_out(&select.named_window.clone(), select)?;
+    set_returning::correct(select);
     clauses::correct_grouping(select)?;
-    clauses::resolve_distinct_positions(select)?;
-    using::correct(select)?;
-    if is_subquery {
-        using::qualify_keys(select);
-    }
-    Ok(())
+    clauses::resolve_distinct_positions(select)
 }
 
 fn has_names(expressions: &Vec<Expr>) -> bool {
@@ -180,35 +153,33 @@ fn select_from(text: &'static str, rows: TableFactor) -> Box<Query> {
     query
 }
 
-/// Spells out a part of an interval such as `-1:30:00`, which Arrow cannot read.
-fn with_units(part: &str) -> String {
-    if !(1..=2).contains(&part.matches(':').count()) {
-        return part.to_owned();
-    }
-    let sign = if part.starts_with('-') { "-" } else { "" };
-    let numbers =
-        part.trim_start_matches(['-', '+']).split(':').zip(["hours", "minutes", "seconds"]);
-    Vec::from_iter(numbers.map(|(number, unit)| format!("{sign}{number} {unit}"))).join(" ")
-}
-
-/// A decimal for a number whose digits neither an integer nor a float keeps.
-fn long_number(literal: &Value) -> Option<Expr> {
-    let Value::Number(text, _) = literal else { return None };
-    let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
-    let (digits, is_plain) = (whole.len() + fraction.len(), !text.contains(['e', 'E', '_']));
-    let is_kept = text.parse::<u64>().is_ok()
-        || text.contains('.')
-            && text.parse::<f64>().ok()?.to_string()
-                == text.trim_end_matches('0').trim_end_matches('.');
-    let decimal =
-        DataType::Decimal(ExactNumberInfo::PrecisionAndScale(digits as u64, fraction.len() as i64));
-    // More places are those of a constant such as pi, and would leave products no digits.
-    (is_plain && !is_kept && (16..=38).contains(&digits) && fraction.len() <= 18)
-        .then(|| cast(Expr::value(Value::SingleQuotedString(text.clone())), decimal))
-}
-
 fn number(value: u64) -> Expr {
     Expr::value(Value::Number(value.to_string(), false))
+}
+
+fn text(value: impl Into<String>) -> Expr {
+    Expr::value(Value::SingleQuotedString(value.into()))
+}
+
+/// The text of a quoted literal.
+fn text_of(expression: &Expr) -> Option<&str> {
+    match expression {
+        Expr::Value(literal) => match &literal.value {
+            Value::SingleQuotedString(text) => Some(text),
+            _ => None,
+        },
+        _ => None,
+    }
+}
+
+/// The arguments of a call, unless one has a name or is a `*`.
+fn plain_arguments(call: &mut Function) -> Option<Vec<&mut Expr>> {
+    let FunctionArguments::List(list) = &mut call.args else { return Some(Vec::new()) };
+    let arguments = list.args.iter_mut().map(|argument| match argument {
+        FunctionArg::Unnamed(FunctionArgExpr::Expr(value)) => Some(value),
+        _ => None,
+    });
+    arguments.collect()
 }
 
 /// With parentheses around it.

@@ -2,10 +2,10 @@
 
 use std::fmt::Write;
 
-use chrono::format::{Parsed, StrftimeItems};
+use chrono::format::{Parsed, StrftimeItems, parse_and_remainder};
 use chrono::{Datelike, FixedOffset, NaiveDateTime, Timelike};
 
-use super::{Nanos, SECOND, Zone, civil, of_civil, out_of_range};
+use super::{Nanos, SECOND, Span, Zone, civil, of_civil, out_of_range};
 use crate::error::Error;
 
 /// A field comes before those that it begins with.
@@ -27,8 +27,9 @@ enum Value {
 /// Formats an instant in a zone, or else a local time.
 pub(crate) fn format(time: Nanos, zone: Option<&Zone>, pattern: &str) -> Result<String, Error> {
     let local = zone.map_or(time, |it| it.local(time));
-    let (date, mut out, mut rest) = (civil(local)?, String::new(), pattern);
+    let date = civil(local)?;
     if pattern.contains('%') {
+        let mut out = String::new();
         let offset =
             FixedOffset::east_opt(((local - time) / SECOND) as i32).ok_or_else(out_of_range)?;
         let named = pattern.replace("%Z", &zone.unwrap_or(&Zone::UTC).abbreviation(time));
@@ -38,6 +39,39 @@ pub(crate) fn format(time: Nanos, zone: Option<&Zone>, pattern: &str) -> Result<
             Error::invalid(format!("to_char(): '{pattern:.60}' is not a pattern of strftime"))
         });
     }
+    fill(pattern, |field| value_of(field, date, time, zone))
+}
+
+/// Formats an interval, whose hours may exceed 24.
+pub(crate) fn format_span(span: Span, pattern: &str) -> Result<String, Error> {
+    let seconds = (span.nanos / SECOND) as i64;
+    let micros = (span.nanos % SECOND / 1000) as i64;
+    // In these fields, a minus does not count as a digit.
+    let signed =
+        |number: i64, digits: usize| Value::Number(number, digits + usize::from(number < 0));
+    fill(pattern, |field| {
+        Some(match field {
+            "YYYY" => signed(span.months / 12, 4),
+            "MM" => signed(span.months % 12, 2),
+            "DD" => Value::Number(span.days, 2),
+            "HH24" => signed(seconds / 3600, 2),
+            "HH" | "HH12" => match seconds / 3600 % 12 {
+                0 => Value::Number(12, 2 + usize::from(seconds <= -3600)),
+                hours => signed(hours, 2),
+            },
+            "MI" => signed(seconds / 60 % 60, 2),
+            "SS" => signed(seconds % 60, 2),
+            "SSSS" | "SSSSS" => Value::Number(seconds, 0),
+            "MS" => Value::Word(format!("{:03}", micros / 1000), 0),
+            "US" => Value::Word(format!("{micros:06}"), 0),
+            _ => return None,
+        })
+    })
+}
+
+/// Replaces the fields of a pattern by their values.
+fn fill(mut rest: &str, value_of: impl Fn(&str) -> Option<Value>) -> Result<String, Error> {
+    let mut out = String::new();
     while !rest.is_empty() {
         let is_padded = take(&mut rest, "FM").is_none();
         let Some((field, spelled)) = FIELDS.iter().find_map(|it| Some((*it, take(&mut rest, it)?)))
@@ -45,7 +79,7 @@ pub(crate) fn format(time: Nanos, zone: Option<&Zone>, pattern: &str) -> Result<
             copy_literal(&mut rest, &mut out);
             continue;
         };
-        let value = value_of(field, date, time, zone).ok_or_else(|| {
+        let value = value_of(field).ok_or_else(|| {
             Error::invalid(format!(
                 "to_char(): the field {spelled} is not supported; put plain text in double quotes"
             ))
@@ -106,13 +140,17 @@ pub(crate) fn to_strftime(mut pattern: &str) -> Result<String, Error> {
 /// Returns the local time of a text, and its offset if it has one. A missing field below the year has its first value.
 pub(crate) fn read(text: &str, pattern: &str) -> Result<(Nanos, Option<Nanos>), Error> {
     let mut parsed = Parsed::new();
-    let local = chrono::format::parse(&mut parsed, text.trim(), StrftimeItems::new(pattern))
-        .and_then(|()| {
-            // Each fails if the text has another value, which then stays.
-            _ = (parsed.set_ampm(false), parsed.set_hour12(12), parsed.set_minute(0));
-            _ = parsed.ordinal().is_none().then(|| (parsed.set_month(1), parsed.set_day(1)));
-            parsed.to_naive_datetime_with_offset(0)
-        });
+    let fields = match parse_and_remainder(&mut parsed, text.trim(), StrftimeItems::new(pattern)) {
+        // As in PostgreSQL, the text may go on behind the last field.
+        Ok(rest) if !rest.starts_with(|first: char| first.is_ascii_digit()) => Ok(()),
+        _ => chrono::format::parse(&mut parsed, text.trim(), StrftimeItems::new(pattern)),
+    };
+    let local = fields.and_then(|()| {
+        // Each fails if the text has another value, which then stays.
+        _ = (parsed.set_ampm(false), parsed.set_hour12(12), parsed.set_minute(0));
+        _ = parsed.ordinal().is_none().then(|| (parsed.set_month(1), parsed.set_day(1)));
+        parsed.to_naive_datetime_with_offset(0)
+    });
     let local = local.map_err(|why| {
         Error::invalid(format!("'{text:.60}' is not a date or timestamp of this pattern: {why}"))
     })?;

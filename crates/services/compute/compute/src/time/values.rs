@@ -12,6 +12,9 @@ use datafusion::error::Result;
 use super::{DAY, Nanos, SECOND, Zone, out_of_range};
 use crate::error::Error;
 
+/// The type of `INTERVAL`.
+pub(crate) const INTERVAL: DataType = DataType::Interval(IntervalUnit::MonthDayNano);
+
 /// An interval, or the time between two timestamps.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Span {
@@ -45,6 +48,13 @@ pub(crate) fn instant_type(unit: TimeUnit) -> DataType {
     DataType::Timestamp(unit, Some("UTC".into()))
 }
 
+/// The type of a series between two dates or timestamps. Without a local time among them, it consists of instants.
+pub(crate) fn series_type(bounds: &[DataType], zone: &Zone) -> DataType {
+    let has_local_time = bounds.iter().any(|bound| matches!(bound, DataType::Timestamp(_, None)));
+    let has_zone = !has_local_time || bounds.iter().any(is_instant);
+    DataType::Timestamp(TimeUnit::Nanosecond, has_zone.then(|| zone.name().into()))
+}
+
 pub(crate) fn is_instant(data_type: &DataType) -> bool {
     matches!(data_type, DataType::Timestamp(_, Some(_)))
 }
@@ -56,6 +66,10 @@ pub(crate) fn is_point(data_type: &DataType) -> bool {
 
 pub(crate) fn is_span(data_type: &DataType) -> bool {
     matches!(data_type, DataType::Interval(_) | DataType::Duration(_))
+}
+
+pub(crate) fn is_time_of_day(data_type: &DataType) -> bool {
+    matches!(data_type, DataType::Time32(_) | DataType::Time64(_))
 }
 
 /// What one step of a temporal type stands for. An integer counts days.
@@ -97,7 +111,7 @@ pub fn spans(array: &dyn Array) -> Result<Vec<Option<Span>>> {
         days: it.days.into(),
         nanos: it.nanoseconds.into(),
     };
-    let intervals = cast(array, &DataType::Interval(IntervalUnit::MonthDayNano))?;
+    let intervals = cast(array, &INTERVAL)?;
     Ok(intervals.as_primitive::<IntervalMonthDayNanoType>().iter().map(|it| it.map(span)).collect())
 }
 

@@ -6,11 +6,21 @@ use datafusion::common::config::ConfigOptions;
 use jiff::Timestamp;
 use jiff::tz::{AmbiguousOffset, Offset, TimeZone};
 
-use super::{DAY, Nanos, SECOND, civil};
+use super::{DAY, Nanos, SECOND, Span, civil};
 use crate::error::Error;
 
 /// The calendar repeats after 400 years, and so do the last rules of each zone.
 const CYCLE: Nanos = 146_097 * DAY;
+
+/// PostgreSQL's common abbreviations, and their minutes east of Greenwich.
+#[rustfmt::skip]
+const ABBREVIATIONS: [(&str, i32); 35] = [
+    ("ACDT", 630), ("ACST", 570), ("ADT", -180), ("AEDT", 660), ("AEST", 600), ("AKDT", -480), ("AKST", -540),
+    ("AST", -240), ("AWST", 480), ("BRT", -180), ("BST", 60), ("CDT", -300), ("CEST", 120), ("CET", 60),
+    ("CST", -360), ("EAT", 180), ("EDT", -240), ("EEST", 180), ("EET", 120), ("EST", -300), ("HKT", 480),
+    ("HST", -600), ("IST", 120), ("JST", 540), ("MDT", -360), ("MEST", 120), ("MET", 60), ("MST", -420),
+    ("NZDT", 780), ("NZST", 720), ("PDT", -420), ("PST", -480), ("SAST", 120), ("WAT", 60), ("WET", 0),
+];
 
 /// A zone of the IANA database in the binary, which all nodes share, or a fixed offset.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -33,6 +43,24 @@ impl Zone {
         };
         offset.map(Self::fixed).or_else(|| TimeZone::get(name).ok().map(Self)).ok_or_else(|| {
             Error::invalid(format!("there is no time zone '{name:.60}': use a name such as 'Europe/Berlin', or an offset such as '+02:00'"))
+        })
+    }
+
+    /// The zone in a timestamp or behind `AT TIME ZONE`. There, unlike in a setting, an abbreviation such as `CET` is a fixed offset.
+    pub(crate) fn of_time(name: &str) -> Result<Self, Error> {
+        let known = ABBREVIATIONS.iter().find(|(known, _)| known.eq_ignore_ascii_case(name));
+        let offset = known.and_then(|(_, minutes)| Offset::from_seconds(minutes * 60).ok());
+        offset.map_or_else(|| Self::named(name), |offset| Ok(Self::fixed(offset)))
+    }
+
+    pub(crate) fn east_by(span: Span) -> Result<Self, Error> {
+        let seconds =
+            i32::try_from(span.nanos / SECOND).ok().filter(|_| (span.months, span.days) == (0, 0));
+        let offset = seconds.and_then(|seconds| Offset::from_seconds(seconds).ok());
+        offset.map(Self::fixed).ok_or_else(|| {
+            Error::invalid(
+                "there is no time zone with this offset: use an interval of hours and minutes",
+            )
         })
     }
 

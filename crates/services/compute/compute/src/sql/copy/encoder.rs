@@ -18,6 +18,8 @@ use tokio::io::{AsyncWrite, AsyncWriteExt};
 
 use super::format::{Format, Kind};
 use crate::error::Error;
+use crate::json::{Verbatim, without_marks};
+use crate::numeric;
 use crate::spreadsheet;
 use crate::sql::limits::ROW_GROUP_BYTES_MAX;
 use crate::storage::Compression;
@@ -47,7 +49,7 @@ impl Encoder {
         {
             let name = field.name();
             return Err(Error::invalid(format!(
-                "the column {name} has values of several types: cast it, or use ->> for JSON"
+                "the column {name} has values of several types: cast it"
             ))
             .into());
         }
@@ -63,7 +65,7 @@ impl Encoder {
                     .with_skip_arrow_metadata(skips_schema);
                 Rows::Parquet(Box::new(ArrowWriter::try_new_with_options(
                     Vec::new(),
-                    Arc::new(schema.clone()),
+                    without_marks(&RecordBatch::new_empty(Arc::new(schema.clone())))?.schema(),
                     options,
                 )?))
             }
@@ -82,6 +84,10 @@ impl Encoder {
     }
 
     pub(super) async fn write(&mut self, batch: &RecordBatch) -> Result<Vec<u8>> {
+        let batch = &match self.rows {
+            Rows::Json => batch.clone(),
+            Rows::Csv(_) | Rows::Parquet(_) => without_marks(batch)?,
+        };
         let bytes = if self.is_for_spreadsheet {
             let mark = if take(&mut self.is_at_start) { spreadsheet::BYTE_ORDER_MARK } else { "" };
             [mark.as_bytes(), &self.rows.encode(&spreadsheet::as_text(batch)?)?].concat()
@@ -118,11 +124,12 @@ impl Rows {
                 bytes = take(writer.inner_mut());
             }
             Self::Csv(builder) => {
-                builder.clone().build(&mut bytes).write(batch)?;
+                builder.clone().build(&mut bytes).write(&numeric::columns_as_text(batch)?)?;
                 **builder = builder.clone().with_header(false);
             }
             Self::Json => {
                 let builder = json::WriterBuilder::new().with_explicit_nulls(true);
+                let builder = builder.with_encoder_factory(Arc::new(Verbatim));
                 builder.build::<_, json::writer::LineDelimited>(&mut bytes).write(batch)?;
             }
         }

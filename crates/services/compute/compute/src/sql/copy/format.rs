@@ -28,6 +28,14 @@ impl Kind {
             _ => None,
         }
     }
+
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Parquet => "parquet",
+            Self::Csv => "csv",
+            Self::Json => "json",
+        }
+    }
 }
 
 /// A format whose options are valid.
@@ -110,11 +118,7 @@ impl Format {
 
     /// What the names of parts end in, after a dot.
     pub(super) fn extension(&self) -> String {
-        let format = match self.kind {
-            Kind::Parquet => "parquet",
-            Kind::Csv => "csv",
-            Kind::Json => "json",
-        };
+        let format = self.kind.name();
         match self.compression() {
             None => format.to_owned(),
             Some(Compression::Zstd) => format!("{format}.zst"),

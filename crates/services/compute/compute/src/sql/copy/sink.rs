@@ -6,7 +6,6 @@ use std::sync::Arc;
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch, StringArray, UInt64Array};
 use datafusion::arrow::compute::partition;
 use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef, UInt64Type};
-use datafusion::arrow::util::display::array_value_to_string;
 use datafusion::config::ConfigOptions;
 use datafusion::error::Result;
 use datafusion::physical_plan::SendableRecordBatchStream;
@@ -16,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use super::encoder::Encoder;
 use super::format::Format;
 use crate::error::Error;
+use crate::numeric;
 use crate::storage::{FileWriter, PARTS_MAX, Storage};
 
 /// Hive's name for NULL in the name of a directory.
@@ -198,7 +198,7 @@ impl Part {
 fn directory_of(keys: &RecordBatch, row: usize) -> Result<String> {
     let level = |(field, column): (&Arc<Field>, &ArrayRef)| {
         let is_null = column.slice(row, 1).logical_null_count() > 0;
-        let value = match array_value_to_string(column, row)? {
+        let value = match numeric::formatter(column)?.value(row).try_to_string()? {
             _ if is_null => NULL.to_owned(),
             text if text == NULL => text.replace('_', "%5F"),
             text if text == "NULL" => "%4EULL".to_owned(),
@@ -207,6 +207,11 @@ fn directory_of(keys: &RecordBatch, row: usize) -> Result<String> {
         Ok(format!("{}={value}/", field.name()))
     };
     keys.schema().fields().iter().zip(keys.columns()).map(level).collect()
+}
+
+/// The directory of the rows in which all these columns are NULL.
+pub(super) fn directory_of_nulls(columns: &[String]) -> String {
+    columns.iter().map(|column| format!("{column}={NULL}/")).collect()
 }
 
 /// Percent-encodes ASCII punctuation. Spark would misread the encoded bytes of other characters.

@@ -8,16 +8,19 @@ use datafusion::sql::parser::CopyToStatement;
 use datafusion::sql::sqlparser::ast::Value;
 
 use super::format::{Format, Kind, compression_name};
+use super::overwrite;
 use super::sink::{Sink, escape};
 use crate::error::Error;
-use crate::storage::{Compression, OutputKind, is_stored};
+use crate::storage::{Compression, Extent, OutputKind, is_stored};
 
 #[derive(Debug)]
 pub(super) struct Target {
     pub(super) kind: OutputKind,
     pub(super) format: Format,
+    /// `None` if the output must not exist.
+    pub(super) overwrite: Option<Extent>,
     partitioned_by: Vec<String>,
-    keeps_partition_columns: bool,
+    pub(super) keeps_partition_columns: bool,
 }
 
 impl Target {
@@ -29,6 +32,10 @@ impl Target {
         }
         let mut options = options_of(copy);
         let keeps = take_flag(&mut options, "execution.keep_partition_by_columns")?;
+        let overwrite = match options.remove("format.overwrite") {
+            Some(value) => overwrite::extent(&value, !copy.partitioned_by.is_empty())?,
+            None => None,
+        };
         let (extension, compression) = extensions_of(&copy.target);
         let looks_like_file = Kind::named(&extension).is_some() || compression.is_some();
         let is_file = take_flag(&mut options, "format.single_file_output")?
@@ -61,6 +68,7 @@ impl Target {
         Ok(Self {
             kind: if is_file { OutputKind::File } else { OutputKind::Directory },
             format,
+            overwrite,
             partitioned_by: copy.partitioned_by.clone(),
             keeps_partition_columns: keeps.unwrap_or(settings.execution.keep_partition_by_columns),
         })

@@ -8,38 +8,35 @@ use std::sync::{Arc, LazyLock};
 
 use datafusion::arrow::array::{ArrayRef, AsArray, Int32Array, RecordBatch, StringArray};
 use datafusion::arrow::compute::{filter_record_batch, like};
-use datafusion::arrow::datatypes::{DataType, FieldRef, Int32Type};
+use datafusion::arrow::datatypes::{DataType, Int32Type};
 use datafusion::catalog::{
     CatalogProviderList, MemoryCatalogProviderList, MemorySchemaProvider, SchemaProvider,
     TableProvider,
 };
-use datafusion::common::TableReference;
 use datafusion::datasource::empty::EmptyTable;
 use datafusion::datasource::{MemTable, ViewTable};
 use datafusion::error::Result;
 use datafusion::logical_expr::{ColumnarValue, ScalarUDF, Volatility, create_udf};
-use datafusion::sql::sqlparser::ast::{ObjectName, Statement};
+use datafusion::sql::sqlparser::ast::ObjectName;
 use datafusion_pg_catalog::pg_catalog::context::EmptyContextProvider;
 use datafusion_pg_catalog::pg_catalog::{
-    PG_CATALOG_TABLES, PgCatalogSchemaProvider, PgCatalogStaticTables, array_bounds_udf,
-    format_type, quote_ident_udf,
+    PG_CATALOG_TABLES, PgCatalogSchemaProvider, PgCatalogStaticTables, format_type, quote_ident_udf,
 };
 use pgwire::api::Type;
 use synod_files_server::{Definition, DefinitionKind};
 
-use super::recursion;
 use super::types::{postgres_type, type_modifier, type_size};
+use super::{POSTGRES_VERSION, recursion};
 use crate::error::Error;
-use crate::sql::definition::Create;
+use crate::sql::define::dependents::{Dependents, follows};
 use crate::sql::session::Session;
-use crate::sql::syntax::{parts_of, standard};
+use crate::sql::syntax::parts_of;
 use crate::wire::PostgresSetting;
 
 pub(super) const SCHEMA: &str = "pg_catalog";
 
 /// The functions that statements can call. All but the last are the library's.
-pub(super) const FUNCTIONS: [&str; 6] =
-    ["array_lower", "array_upper", "format_type", "parse_ident", "quote_ident", "set_config"];
+pub(super) const FUNCTIONS: [&str; 3] = ["format_type", "parse_ident", "set_config"];
 
 /// The tables with a row for each column.
 pub(super) const WITH_COLUMNS: [&str; 2] = ["pg_attribute", "information_schema.columns"];
@@ -65,7 +62,7 @@ static LIBRARY: LazyLock<Arc<PgCatalogStaticTables>> =
 
 /// What a statement uses of the catalog.
 #[derive(Default)]
-pub(super) struct Needs {
+pub(in crate::sql) struct Needs {
     pub(super) tables: BTreeSet<String>,
     /// The definitions whose columns it reads.
     pub(super) described: Vec<Described>,
@@ -89,7 +86,7 @@ fn view(name: &str) -> Option<&'static str> {
 }
 
 /// The table of the catalog that a name stands for.
-pub(super) fn table_named(name: &ObjectName) -> Option<String> {
+pub(in crate::sql) fn table_named(name: &ObjectName) -> Option<String> {
     let name = parts_of(name).join(".");
     let name = name.strip_prefix("pg_catalog.").unwrap_or(&name);
     ([PG_CATALOG_TABLES, &FIXED, &ALSO_EMPTY].iter().any(|it| it.contains(&name))
@@ -102,11 +99,11 @@ pub(super) fn is_empty(table: &str) -> bool {
 }
 
 /// Adds what a statement needs to its session.
-pub(super) async fn provide(
-    session: &mut Session,
-    needs: Needs,
-    settings: &[PostgresSetting],
-) -> Result<(), Error> {
+pub(in crate::sql) async fn provide(session: &mut Session, needs: Needs) -> Result<(), Error> {
+    if !needs.has_functions && !needs.has_relations && needs.tables.is_empty() {
+        return Ok(());
+    }
+    let settings = &settings_of(session)?;
     let mut lookup = Lookup::default();
     settings.iter().for_each(|it| lookup.add("setting", it.name.to_lowercase(), &it.value));
     let schema = Arc::new(MemorySchemaProvider::new());
@@ -131,19 +128,14 @@ pub(super) async fn provide(
             .catalog("datafusion")
             .expect("every session has it")
             .register_schema(SCHEMA, schema.clone())?;
-    } else if !needs.has_functions {
-        return Ok(());
     }
-    let bounds =
-        [array_bounds_udf::create_array_lower_udf(), array_bounds_udf::create_array_upper_udf()];
-    for function in bounds.into_iter().chain([
+    for function in [
         format_type::create_format_type_udf(),
         quote_ident_udf::create_parse_ident_udf(),
-        quote_ident_udf::create_quote_ident_udf(),
         recursion::counter(),
         set_config(settings),
         lookup.function(),
-    ]) {
+    ] {
         session.context.register_udf(function);
     }
     for name in needs.tables {
@@ -157,6 +149,25 @@ pub(super) async fn provide(
         table.map(|it| schema.register_table(name, it)).transpose()?;
     }
     Ok(())
+}
+
+/// Those of the connection. Other clients have the few that functions such as `current_user` read.
+fn settings_of(session: &Session) -> Result<Vec<PostgresSetting>, Error> {
+    if let Some(settings) = &session.connection {
+        return Ok(settings.clone());
+    }
+    let zone = session.zone()?.name();
+    let settings = [
+        ("backend_pid", "0"),
+        ("database", "synod"),
+        ("search_path", "public"),
+        ("server_version", POSTGRES_VERSION),
+        ("session_authorization", session.scope.access.user().unwrap_or("root")),
+        ("TimeZone", &zone),
+    ];
+    let setting =
+        |(name, value): (&str, &str)| PostgresSetting { name: name.into(), value: value.into() };
+    Ok(settings.map(setting).into())
 }
 
 /// `set_config(name, value, is_local)`. A query cannot change the settings of its connection, so this only confirms a value.
@@ -210,11 +221,21 @@ async fn content(
     session: &mut Session,
     needs: &Needs,
     lookup: &mut Lookup,
-) -> Result<[(&'static str, Columns); 3], Error> {
-    let mut all = match session.files() {
-        Some(files) => files.definitions(&session.scope.access).await?,
-        None => Vec::new(),
+) -> Result<[(&'static str, Columns); 4], Error> {
+    let mut all = session.definitions().await?;
+    let dependencies = if needs.tables.contains("pg_depend") {
+        dependencies(session, &all).await?
+    } else {
+        Vec::new()
     };
+    all.retain(|stored| !session.temporary.contains_key(&stored.name));
+    all.extend(session.temporary.iter().map(|(name, create)| Definition {
+        name: name.clone(),
+        kind: create.kind,
+        dialect: create.dialect,
+        owner: session.user().to_owned(),
+        text: String::new(),
+    }));
     all.iter_mut().filter(|it| it.owner.is_empty()).for_each(|it| "root".clone_into(&mut it.owner));
     let oids = oids_of(all.iter().map(|it| &*it.name));
     // Other users stay unknown, as in SHOW TABLES.
@@ -227,17 +248,15 @@ async fn content(
     for Definition { name, kind, .. } in &all {
         if has_views
             && *kind == DefinitionKind::View
-            && let Some(stored) = session.stored(name).await?
-            && let Some(Statement::CreateView(view)) =
-                standard(&mut Create::parse(&stored.text)?.statement(name))
+            && let Some(query) = session.find(name).await?.and_then(|view| view.query_text())
         {
-            [name, &oids[name].to_string()]
-                .into_iter()
-                .for_each(|key| lookup.add("view", key, &view.query));
+            lookup.add("view", name, &query);
+            lookup.add("view", oids[name], &query);
         }
         if needs.describes(name, lookup) {
             columns.extend(
-                fields_of(session, name)
+                session
+                    .fields_of(name)
                     .await?
                     .into_iter()
                     .zip(1..)
@@ -264,7 +283,32 @@ async fn content(
     ];
     let roles = Vec::from_iter(roles);
     let roles = vec![("name", texts(&roles, |it| &it.0)), ("oid", numbers(&roles, |it| it.1))];
-    Ok([("synod_relations", relations), ("synod_columns", columns), ("synod_roles", roles)])
+    let dependencies = vec![
+        ("view_oid", numbers(&dependencies, |(view, _)| oids[view])),
+        ("used_oid", numbers(&dependencies, |(_, used)| oids[used])),
+    ];
+    Ok([
+        ("synod_relations", relations),
+        ("synod_columns", columns),
+        ("synod_roles", roles),
+        ("synod_dependencies", dependencies),
+    ])
+}
+
+/// Each view with a definition that it uses, if this user's `CASCADE` would drop it. dbt infers from them what a drop has removed.
+async fn dependencies(
+    session: &Session,
+    all: &[Definition],
+) -> Result<Vec<(String, String)>, Error> {
+    let Some(draft) = session.draft().await? else { return Ok(Vec::new()) };
+    let dependents = Dependents::of(draft, None).map_err(synod_files_server::Error::from)?;
+    let mut pairs = Vec::new();
+    for used in all {
+        let views = dependents.on(&used.name).iter();
+        let following = views.filter(|view| follows(view, used, session.user()));
+        pairs.extend(following.map(|view| (view.name.clone(), used.name.clone())));
+    }
+    Ok(pairs)
 }
 
 impl Needs {
@@ -280,21 +324,6 @@ impl Needs {
         WITH_COLUMNS.iter().any(|it| self.tables.contains(*it))
             && (self.described.is_empty() || self.described.iter().any(is_selected))
     }
-}
-
-/// A table that the user cannot open has no columns, so that it does not hide the other tables.
-async fn fields_of(session: &mut Session, name: &str) -> Result<Vec<FieldRef>, Error> {
-    match session.load(name.to_owned()).await {
-        Err(error) if error.is_unavailable() => return Err(error),
-        Err(error) => session.scope.notice(error.to_string()),
-        Ok(_) => {}
-    }
-    Ok(session
-        .context
-        .table_provider(TableReference::bare(name))
-        .await
-        .map(|it| it.schema().fields().to_vec())
-        .unwrap_or_default())
 }
 
 /// Tools keep OIDs between their queries, so they follow from the names.
@@ -344,6 +373,8 @@ impl Lookup {
         (0..FIRST_OID.cast_unsigned())
             .filter_map(Type::from_oid)
             .for_each(|it| add("regtype", it.name(), it.oid().cast_signed()));
+        add("regclass", "pg_class", 1259);
+        add("regclass", "pg_rewrite", 2618);
         add("regnamespace", SCHEMA, 11);
         add("regnamespace", "public", 2200);
     }

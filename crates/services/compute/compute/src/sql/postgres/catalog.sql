@@ -1,5 +1,5 @@
 -- The views of the catalog, as NAME: QUERY. `catalog.rs` fills the tables whose names begin with synod_.
--- 11 is the OID of pg_catalog, 2200 that of public, and 10 that of root.
+-- 11 is the OID of pg_catalog, 2200 that of public, and 10 that of root. 1259 is pg_class, and 2618 pg_rewrite: a view's rule has its OID.
 
 pg_namespace: SELECT oid::int AS oid, nspname, 10::int AS nspowner, NULL::text[] AS nspacl
   FROM (VALUES (11, 'pg_catalog'), (2200, 'public'), (13283, 'information_schema')) AS v (oid, nspname)
@@ -17,6 +17,10 @@ pg_attribute: SELECT relation_oid AS attrelid, name AS attname, type_oid AS attt
   false AS atthasdef, false AS atthasmissing, '' AS attidentity, '' AS attgenerated, false AS attisdropped, true AS attislocal,
   0::int AS attinhcount, 0::int AS attcollation, NULL::text[] AS attacl, NULL::text[] AS attoptions, NULL::text[] AS attfdwoptions
   FROM pg_catalog.synod_columns
+
+pg_depend: SELECT 2618::int AS classid, oid AS objid, 0::int AS objsubid, 1259::int AS refclassid, oid AS refobjid, 0::int AS refobjsubid,
+  'i' AS deptype FROM pg_catalog.synod_relations WHERE kind = 'v'
+  UNION ALL SELECT 2618::int, view_oid, 0::int AS objsubid, 1259::int, used_oid, 0::int AS refobjsubid, 'n' FROM pg_catalog.synod_dependencies
 
 pg_database: SELECT 5::int AS oid, pg_lookup('setting', 'database') AS datname, 10::int AS datdba, 6::int AS encoding, 'c' AS datlocprovider,
   false AS datistemplate, true AS datallowconn, -1::int AS datconnlimit, 1663::int AS dattablespace, 'C' AS datcollate, 'C' AS datctype,

@@ -6,18 +6,18 @@ use datafusion::prelude::SessionContext;
 use datafusion::sql::sqlparser::ast::{
     Array, ArrayElemTypeDef, BinaryOperator, DataType, ExactNumberInfo, Expr, FunctionArg,
     FunctionArgExpr, FunctionArguments, Ident, ObjectName, Query, Select, Statement, TableAlias,
-    TableAliasColumnDef, TableFactor, Value, VisitMut, VisitorMut, visit_expressions_mut,
+    TableAliasColumnDef, TableFactor, UnaryOperator, Value, VisitorMut, visit_expressions_mut,
 };
 use datafusion::sql::sqlparser::dialect::PostgreSqlDialect;
 use datafusion::sql::sqlparser::parser::Parser;
 
 use super::catalog::{self, Needs};
 use super::templates::{call_with, expression_with, parsed};
-use super::types::array_items;
-use super::{catalog_conditions, catalog_queries, columns, format, from_functions, recursion};
+use super::{catalog_conditions, catalog_queries, format, from_functions, recursion};
 use crate::error::Error;
 use crate::sql::series;
-use crate::sql::syntax::{folded, parts_of, take};
+use crate::sql::syntax::{folded, parts_of, rewrite_bounded, take};
+use crate::text::array_items;
 
 /// Functions, and the expression that each stands for. `$1` is the first argument, and `catalog.rs` has `pg_lookup`.
 const FUNCTIONS: [(&[&str], &str); 23] = [
@@ -85,10 +85,14 @@ const FUNCTIONS: [(&[&str], &str); 23] = [
 ];
 
 /// Returns what the rewritten statement needs of the catalog.
-pub(super) fn rewrite(statement: &mut Statement, context: &SessionContext) -> Result<Needs, Error> {
+pub(in crate::sql) fn rewrite(
+    statement: &mut Statement,
+    context: &SessionContext,
+) -> Result<Needs, Error> {
     _ = visit_expressions_mut(statement, unqualify_operator);
     let mut rewriter = Rewriter { context, needs: Needs::default() };
-    statement.visit(&mut rewriter).break_value().map_or(Ok(rewriter.needs), Err)
+    rewrite_bounded(statement, &mut rewriter)?;
+    Ok(rewriter.needs)
 }
 
 struct Rewriter<'a> {
@@ -107,7 +111,6 @@ impl VisitorMut for Rewriter<'_> {
     }
 
     fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<Error> {
-        columns::name_all(select);
         catalog_conditions::rewrite_select(select);
         self.needs.described.extend(catalog_queries::described_tables(select));
         Continue(())
@@ -115,6 +118,7 @@ impl VisitorMut for Rewriter<'_> {
 
     fn pre_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<Error> {
         let TableFactor::Table { name, alias, args, .. } = factor else { return Continue(()) };
+        drop_database(name);
         if let Some(table) = catalog::table_named(name) {
             let own = Ident::new(parts_of(name).pop().unwrap_or_default());
             alias.get_or_insert(TableAlias {
@@ -126,9 +130,6 @@ impl VisitorMut for Rewriter<'_> {
             (*name, *args) =
                 (vec![Ident::new(catalog::SCHEMA), Ident::with_quote('"', &table)].into(), None);
             self.needs.tables.insert(table);
-        } else if name.0.len() == 3 {
-            // Every name of a database stands for the cluster.
-            name.0.remove(0);
         } else if args.is_some() {
             unqualify(name);
             if let Some(alias) = alias.as_mut().filter(|it| {
@@ -140,6 +141,11 @@ impl VisitorMut for Rewriter<'_> {
             }
             from_functions::replace(factor, self.context, is_added);
         }
+        Continue(())
+    }
+
+    fn pre_visit_relation(&mut self, name: &mut ObjectName) -> ControlFlow<Error> {
+        drop_database(name);
         Continue(())
     }
 
@@ -161,20 +167,17 @@ impl VisitorMut for Rewriter<'_> {
 
     fn post_visit_expr(&mut self, expression: &mut Expr) -> ControlFlow<Error> {
         match expression {
-            Expr::Subquery(subquery) | Expr::InSubquery { subquery, .. } => {
-                columns::unname(subquery)
+            Expr::UnaryOp { op, expr } => {
+                if let Some(template) = prefix_operator(*op) {
+                    *expression = expression_with(template, vec![take(expr)]);
+                }
             }
             Expr::Identifier(name)
                 if name.quote_style.is_none() && folded(name) == "current_schema" =>
             {
                 *expression = self.expand("'public'", Vec::new())
             }
-            Expr::CompoundIdentifier(parts)
-                if parts.len() == 3
-                    && [catalog::SCHEMA, "information_schema"].contains(&&*folded(&parts[0])) =>
-            {
-                _ = parts.remove(0)
-            }
+            Expr::CompoundIdentifier(parts) => drop_schema(parts),
             Expr::Collate { expr, collation } => match parts_of(collation).pop().as_deref() {
                 Some("default" | "C" | "POSIX") => *expression = take(expr),
                 _ => {
@@ -229,7 +232,36 @@ impl Rewriter<'_> {
     }
 }
 
-/// Whether a function exists only for PostgreSQL's clients.
+/// Every name of a database stands for the cluster.
+pub(in crate::sql) fn drop_database(name: &mut ObjectName) {
+    // This name keeps the engine's own `information_schema` within reach.
+    if matches!(&parts_of(name)[..], [database, _, _] if database != "datafusion") {
+        name.0.remove(0);
+    }
+}
+
+/// Turns `[database.]schema.table.column` into `table.column`.
+fn drop_schema(parts: &mut Vec<Ident>) {
+    let Some(position) = parts.len().checked_sub(3).filter(|position| *position <= 1) else {
+        return;
+    };
+    if [catalog::SCHEMA, "information_schema", "public"].contains(&&*folded(&parts[position])) {
+        parts.drain(..=position);
+    }
+}
+
+/// The expression for a prefix operator that DataFusion lacks.
+fn prefix_operator(operator: UnaryOperator) -> Option<&'static str> {
+    match operator {
+        UnaryOperator::BitwiseNot => Some("($1 # (-1)::smallint)"),
+        UnaryOperator::PGAbs => Some("abs($1)"),
+        UnaryOperator::PGCubeRoot => Some("cbrt($1::float8)"),
+        UnaryOperator::PGSquareRoot => Some("sqrt($1::float8)"),
+        _ => None,
+    }
+}
+
+/// Whether this module or the catalog adds a function.
 fn is_added(function: &str) -> bool {
     function == "format"
         || catalog::FUNCTIONS.contains(&function)
@@ -304,9 +336,7 @@ fn oid_alias(data_type: &DataType) -> Option<&'static str> {
 /// What stands for a type that DataFusion does not know by this name.
 pub(super) fn known_type(data_type: &DataType) -> Option<DataType> {
     match data_type {
-        DataType::JSON | DataType::JSONB | DataType::Uuid | DataType::CharacterVarying(None) => {
-            Some(DataType::Text)
-        }
+        DataType::Uuid | DataType::CharacterVarying(None) => Some(DataType::Text),
         DataType::Float(ExactNumberInfo::None) => Some(DataType::DoublePrecision),
         DataType::Array(ArrayElemTypeDef::SquareBracket(item, _)) => {
             Some(DataType::Array(ArrayElemTypeDef::SquareBracket(known_type(item)?.into(), None)))

@@ -7,12 +7,14 @@ use datafusion::sql::sqlparser::ast::{Expr, Value};
 use crate::error::Error;
 
 /// The expression for each kind of specifier, in which `$1` is the value. `concat` skips NULL.
+///
+/// `concat_ws` prints a boolean as `t`, which a cast does not, and its separator tells an empty text from NULL.
 const SPECIFIERS: [(char, &str); 3] = [
-    ('s', "$1::text"),
-    ('I', "quote_ident($1::text)"),
+    ('s', "$1"),
+    ('I', "quote_ident(substr(nullif(concat_ws('x', '', $1), ''), 2))"),
     (
         'L',
-        r"coalesce(regexp_replace('''' || regexp_replace($1::text, '[''\\]', '$0$0', 'g') || '''', '(?s)^.*\\', 'E$0'), 'NULL')",
+        r"coalesce(regexp_replace('''' || regexp_replace(substr(nullif(concat_ws('x', '', $1), ''), 2), '[''\\]', '\&\&', 'g') || '''', '(?s)^.*\\', 'E\&'), 'NULL')",
     ),
 ];
 

@@ -15,7 +15,7 @@ use crate::sql::syntax::parts_of;
 /// The functions that measure an array.
 const BOUNDS: [&str; 4] = ["array_length", "array_lower", "array_upper", "cardinality"];
 
-/// A function with a single value is a table with one row. `is_added` tells the functions that only PostgreSQL's clients have.
+/// A function with a single value is a table with one row. `is_added` tells the functions that `context` does not have yet.
 ///
 /// A series over the positions of an array is computed as an array, too. As a table it would send a query of the catalog to
 /// the executors, which lack the catalog's functions.

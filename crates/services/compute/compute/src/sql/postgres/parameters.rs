@@ -64,7 +64,7 @@ async fn planned_types(
     client: &PostgresStatement,
 ) -> Result<Types, Error> {
     session.infers_parameters = true;
-    super::adapt(session, &mut statement, client).await?;
+    super::insert_stand_ins(session, &mut statement, client)?;
     session.context.register_udf(marker::function());
     operators::register(&session.context);
     let plan = session.plan(statement).await?;

@@ -1,7 +1,9 @@
-//! PostgreSQL's type for each of Arrow's, and the text of its arrays.
+//! PostgreSQL's type for each of Arrow's.
 
 use datafusion::arrow::datatypes::DataType;
 use pgwire::api::Type;
+
+use crate::json::Kind;
 
 /// The type that clients see. Structs, maps and nested lists are JSON.
 #[must_use]
@@ -9,13 +11,17 @@ pub fn postgres_type(data_type: &DataType) -> Type {
     match data_type {
         DataType::Dictionary(_, values) => postgres_type(values),
         DataType::List(item) | DataType::LargeList(item) | DataType::FixedSizeList(item, _)
-            if !item.data_type().is_nested() =>
+            if is_single(item.data_type()) =>
         {
             with_array(item.data_type()).1
         }
-        nested if nested.is_nested() => Type::JSON,
+        nested if !is_single(nested) => Type::JSON,
         single => with_array(single).0,
     }
+}
+
+fn is_single(data_type: &DataType) -> bool {
+    !data_type.is_nested() || Kind::of(data_type).is_some()
 }
 
 /// The type of a single value, and that of its arrays.
@@ -37,6 +43,8 @@ fn with_array(data_type: &DataType) -> (Type, Type) {
         | DataType::LargeBinary
         | DataType::BinaryView
         | DataType::FixedSizeBinary(_) => (Type::BYTEA, Type::BYTEA_ARRAY),
+        json if Kind::of(json) == Some(Kind::Json) => (Type::JSON, Type::JSON_ARRAY),
+        json if Kind::of(json) == Some(Kind::Jsonb) => (Type::JSONB, Type::JSONB_ARRAY),
         number if number.is_numeric() => (Type::NUMERIC, Type::NUMERIC_ARRAY),
         _ => (Type::TEXT, Type::TEXT_ARRAY),
     }
@@ -64,28 +72,4 @@ pub fn type_size(of: &Type) -> i16 {
         Type::INTERVAL => 16,
         _ => -1,
     }
-}
-
-/// The items of a text such as `{a,"b c",NULL}`.
-#[must_use]
-pub fn array_items(text: &[u8]) -> Option<Vec<Option<Vec<u8>>>> {
-    let text = text.strip_prefix(b"{")?.strip_suffix(b"}")?.trim_ascii();
-    let mut bytes = text.iter().copied().chain((!text.is_empty()).then_some(b','));
-    let (mut items, mut item, mut quotes) = (Vec::new(), Vec::new(), 0);
-    while let Some(byte) = bytes.next() {
-        match byte {
-            b'\\' => item.push(bytes.next()?),
-            b'"' => quotes += 1,
-            _ if quotes % 2 == 1 => item.push(byte),
-            b'{' | b'}' => return None,
-            b' ' if item.is_empty() || quotes > 0 => {}
-            b',' => {
-                let plain = Some(item.trim_ascii()).filter(|it| !it.eq_ignore_ascii_case(b"null"));
-                items.push(if quotes > 0 { Some(&item[..]) } else { plain }.map(<[u8]>::to_vec));
-                (item, quotes) = (Vec::new(), 0);
-            }
-            _ => item.push(byte),
-        }
-    }
-    item.is_empty().then_some(items)
 }

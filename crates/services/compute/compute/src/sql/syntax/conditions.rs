@@ -1,39 +1,20 @@
-//! Conditions that the parser groups wrongly, or that DataFusion evaluates without SQL's rules for NULL.
+//! Conditions that DataFusion evaluates without SQL's rules for NULL.
 
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::BinaryOperator::{
     self, And, Eq, Gt, GtEq, Lt, LtEq, NotEq, Or,
 };
-use datafusion::sql::sqlparser::ast::{Expr, UnaryOperator, visit_expressions};
+use datafusion::sql::sqlparser::ast::{Expr, visit_expressions};
 
-use super::{binary, take};
+use super::{binary, parts_of, plain_arguments, take};
 use crate::error::Error;
 use crate::limits::SQL_BYTES_MAX;
 use crate::sql::limits::ROW_VALUES_MAX;
 
-/// The parser reads `a IS DISTINCT FROM b AND c` as `a IS DISTINCT FROM (b AND c)`. Written parentheses are nodes of their own, so
-/// this can move each weaker operator back up.
-pub(super) fn regroup(expression: &mut Expr) {
-    let (last, weaker): (_, &[_]) = match expression {
-        Expr::IsDistinctFrom(_, last)
-        | Expr::IsNotDistinctFrom(_, last)
-        | Expr::UnaryOp { op: UnaryOperator::Not, expr: last } => (last, &[And, Or]),
-        Expr::BinaryOp { op: And, right, .. } => (right, &[Or]),
-        _ => return,
-    };
-    if let Expr::BinaryOp { left, op, right } = &mut **last
-        && weaker.contains(op)
-    {
-        let (op, rest) = (op.clone(), take(right));
-        **last = take(left);
-        regroup(expression);
-        *expression = Expr::BinaryOp { left: take(expression).into(), op, right: rest.into() };
-    }
-}
-
 /// Compares rows such as `(a, b)` value by value. DataFusion compares structs, in which NULL is the least value.
 pub(super) fn expand_rows(expression: &mut Expr) -> Result<(), Error> {
+    spell_rows_as_tuples(expression);
     let each = |row: &[Expr], test: fn(Box<Expr>) -> Expr| {
         joined(row.iter().map(|it| test(it.clone().into())).collect(), &And)
     };
@@ -67,6 +48,28 @@ pub(super) fn expand_rows(expression: &mut Expr) -> Result<(), Error> {
     };
     *expression = expanded.ok_or_else(|| Error::invalid("this comparison of rows such as (a, b) is not supported: compare their values, or write a join"))?;
     Ok(())
+}
+
+/// In a condition, `ROW(a, b)` means `(a, b)`.
+fn spell_rows_as_tuples(condition: &mut Expr) {
+    let operands: Vec<&mut Expr> = match condition {
+        Expr::BinaryOp { left, op: Eq | NotEq | Lt | LtEq | Gt | GtEq, right } => vec![left, right],
+        Expr::InList { expr, list, .. } => list.iter_mut().chain([&mut **expr]).collect(),
+        Expr::IsNull(row) | Expr::IsNotNull(row) => vec![row],
+        _ => return,
+    };
+    let is_row =
+        |operand: &Expr| matches!(operand, Expr::Function(call) if parts_of(&call.name) == ["row"]);
+    if !operands.iter().all(|operand| is_row(operand) || matches!(operand, Expr::Tuple(_))) {
+        return;
+    }
+    for operand in operands {
+        if let Expr::Function(call) = operand
+            && let Some(values) = plain_arguments(call)
+        {
+            *operand = Expr::Tuple(values.into_iter().map(take).collect());
+        }
+    }
 }
 
 /// Values are copied, so rows within rows would grow exponentially.

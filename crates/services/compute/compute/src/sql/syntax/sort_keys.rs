@@ -13,7 +13,7 @@ use datafusion::sql::sqlparser::ast::{
     TableFactor, VisitMut, VisitorMut, visit_expressions,
 };
 
-use super::{folded, select_from, standard, using};
+use super::{folded, select_from, standard};
 
 /// Returns the statement with its sort keys in select lists, or `None` if it has no key that could be misread. The result is
 /// invalid if a key does mean an alias, which DataFusion and DuckDB allow.
@@ -51,10 +51,6 @@ fn select_keys(query: &mut Query) -> Vec<Ident> {
     };
     // A further column would change these groups.
     if select.distinct.is_some() || matches!(select.group_by, GroupByExpr::All(_)) {
-        return added;
-    }
-    // The `*` above this query would leave out one of the columns that such a join merges.
-    if using::merges_columns(select) {
         return added;
     }
     let aliases = HashSet::from_iter(select.projection.iter().filter_map(alias_of));

@@ -2,7 +2,7 @@
 
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef, TimeUnit};
 use datafusion::logical_expr::type_coercion::functions::{UDFCoercionExt, fields_with_udf};
-use datafusion::sql::sqlparser::ast::{self, ExactNumberInfo};
+use datafusion::sql::sqlparser::ast::{self, ArrayElemTypeDef, ExactNumberInfo};
 
 use self::Shape::{Array, Item, Unrelated};
 use super::marker::INTERVAL;
@@ -19,6 +19,11 @@ pub(super) fn fixed_type(function: &str, position: usize, count: usize) -> Optio
         ("date_bin", 0, _) => ast::DataType::Interval { fields: None, precision: None },
         ("encode" | "sha224" | "sha256" | "sha384" | "sha512", 0, _) => ast::DataType::Bytea,
         ("date_part", 0, _) => ast::DataType::Text,
+        ("jsonb_insert" | "jsonb_set", 0 | 2, _) => ast::DataType::JSONB,
+        ("jsonb_insert" | "jsonb_set", 1, _) => {
+            ast::DataType::Array(ArrayElemTypeDef::SquareBracket(ast::DataType::Text.into(), None))
+        }
+        ("jsonb_insert" | "jsonb_set", 3, _) => ast::DataType::Boolean,
         _ if function.starts_with("json_") => ast::DataType::Text,
         _ => return None,
     })

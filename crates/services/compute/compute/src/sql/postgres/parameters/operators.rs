@@ -14,6 +14,7 @@ use datafusion::prelude::SessionContext;
 use datafusion::sql::sqlparser::ast::BinaryOperator;
 
 use super::marker::{INTERVAL, Marker};
+use crate::json::Kind;
 use crate::time::is_span;
 
 /// Puts the planner before those that would refuse an operand without a type.
@@ -40,15 +41,30 @@ impl ExprPlanner for OperandCasts {
             }
         };
         let left = typed(left, &right);
-        let right = typed(right, &left);
+        let right = match Marker::of(&right) {
+            Some(_) if takes_keys(&op) => cast(right, DataType::new_list(DataType::Utf8, true)),
+            _ => typed(right, &left),
+        };
         Ok(PlannerResult::Original(RawBinaryExpr { op, left, right }))
     }
+}
+
+/// Whether the right operand is a path or a list of keys in JSON.
+fn takes_keys(operator: &BinaryOperator) -> bool {
+    use BinaryOperator::{HashArrow, HashLongArrow, HashMinus, QuestionAnd, QuestionPipe};
+    matches!(operator, HashArrow | HashLongArrow | HashMinus | QuestionAnd | QuestionPipe)
 }
 
 /// PostgreSQL assumes the type of the other operand if it has an operator for that. So `now() - $1` subtracts a time.
 fn operand_type(operator: &BinaryOperator, other: &DataType) -> Option<DataType> {
     use BinaryOperator as Sign;
     match operator {
+        Sign::Arrow | Sign::LongArrow | Sign::Question | Sign::Minus
+            if Kind::of(other).is_some() =>
+        {
+            Some(DataType::Utf8)
+        }
+        _ if Kind::of(other).is_some() => Some(other.clone()),
         Sign::StringConcat if other.is_list() || other.is_binary() => Some(other.clone()),
         Sign::StringConcat
         | Sign::Arrow

@@ -26,10 +26,9 @@ const BIGINT: DataType = DataType::BigInt(None);
 const TIMESTAMPTZ: DataType = DataType::Timestamp(None, TimezoneInfo::Tz);
 
 /// The types for which the engine uses another one, each with that of its arrays. A driver chooses its encoder by them.
-const SUBSTITUTED: [(&[&str], Type, Type); 6] = [
+const SUBSTITUTED: [(&[&str], Type, Type); 5] = [
     (&["bpchar", "char", "character"], Type::BPCHAR, Type::BPCHAR_ARRAY),
     (&["character varying", "varchar"], Type::VARCHAR, Type::VARCHAR_ARRAY),
-    (&["json", "jsonb"], Type::JSON, Type::JSON_ARRAY),
     (&["name"], Type::NAME, Type::NAME_ARRAY),
     (&["oid"], Type::OID, Type::OID_ARRAY),
     (&["uuid"], Type::UUID, Type::UUID_ARRAY),
