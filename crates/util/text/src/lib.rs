@@ -1,7 +1,7 @@
 //! Reads the files that people type, as editors save them: configuration, PEM, passwords, tokens,
 //! workloads and SQL. [`quote`] writes the words of commands that they copy.
 //!
-//! A file is UTF-8 or UTF-16 of either byte order, with or without a byte order mark. Its lines end
+//! A file is UTF-8 with or without a byte order mark, or UTF-16 with one. Its lines end
 //! in LF, CRLF or CR. Data, such as the value of a key, is never read through this crate.
 //!
 //! # Invariants
@@ -43,9 +43,11 @@ pub fn read_from(input: impl Read) -> io::Result<String> {
 /// Reads a whole file whose comments may have any encoding; see [`decode_lossy`].
 ///
 /// # Errors
-/// The file cannot be read, or is larger than [`FILE_BYTES_MAX`].
+/// The file cannot be read, is larger than [`FILE_BYTES_MAX`], or has a zero byte.
 pub fn read_lossy(path: impl AsRef<Path>) -> io::Result<String> {
-    Ok(decode_lossy(&read_bytes(File::open(path)?)?))
+    let text = decode_lossy(&read_bytes(File::open(path)?)?);
+    refuse_zero_bytes(&text)?;
+    Ok(text)
 }
 
 /// Reads a password or a token: the whole file without the line ends at its end. Spaces are kept.
@@ -59,7 +61,7 @@ pub fn read_secret(path: impl AsRef<Path>) -> io::Result<String> {
 /// Returns the text without a byte order mark, and with LF for every line end.
 ///
 /// # Errors
-/// `InvalidData` with the number of the first line that is neither UTF-8 nor UTF-16.
+/// `InvalidData` with the number of the first line that is neither UTF-8 nor UTF-16, or for a zero byte.
 pub fn decode(bytes: &[u8]) -> io::Result<String> {
     Ok(with_line_feeds(&characters(bytes)?))
 }
@@ -86,6 +88,7 @@ fn read_bytes(input: impl Read) -> io::Result<Vec<u8>> {
 
 fn characters(bytes: &[u8]) -> io::Result<String> {
     let (text, is_valid) = characters_lossy(bytes);
+    refuse_zero_bytes(&text)?;
     if is_valid {
         return Ok(text);
     }
@@ -97,23 +100,18 @@ fn characters(bytes: &[u8]) -> io::Result<String> {
 
 /// Returns the text without byte order marks at its start, and whether all of it was valid.
 fn characters_lossy(bytes: &[u8]) -> (String, bool) {
-    // Without a mark, UTF-16 shows by the zero byte of an ASCII character (YAML 1.2, section 5.2).
-    let (text, is_valid) = match bytes {
-        [0xff, 0xfe, ..] | [1..=0xff, 0, ..] => utf_16(bytes, u16::from_le_bytes),
-        [0xfe, 0xff, ..] | [0, 1..=0xff, ..] => utf_16(bytes, u16::from_be_bytes),
-        _ => (String::from_utf8_lossy(bytes).into_owned(), str::from_utf8(bytes).is_ok()),
-    };
-    (text.trim_start_matches(BYTE_ORDER_MARK).to_owned(), is_valid)
+    let (text, _, has_errors) = encoding_rs::UTF_8.decode(bytes);
+    (text.trim_start_matches(BYTE_ORDER_MARK).to_owned(), !has_errors)
 }
 
-fn utf_16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> (String, bool) {
-    let (pairs, rest) = bytes.as_chunks();
-    let units: Vec<u16> = pairs.iter().copied().map(unit).collect();
-    let mut text = String::from_utf16_lossy(&units);
-    if !rest.is_empty() {
-        text.push(char::REPLACEMENT_CHARACTER);
+/// UTF-16 without a mark can be valid UTF-8, and would be another password.
+fn refuse_zero_bytes(text: &str) -> io::Result<()> {
+    if text.contains('\0') {
+        let text =
+            "it has zero bytes, as UTF-16 without a byte order mark has: save the file as UTF-8";
+        return Err(io::Error::new(io::ErrorKind::InvalidData, text));
     }
-    (text, rest.is_empty() && char::decode_utf16(units).all(|decoded| decoded.is_ok()))
+    Ok(())
 }
 
 fn with_line_feeds(text: &str) -> String {
@@ -126,12 +124,11 @@ fn with_line_feeds(text: &str) -> String {
 pub fn saved_forms(text: &str) -> Vec<Vec<u8>> {
     let mut forms = Vec::new();
     for line_end in ["\n", "\r\n", "\r"] {
-        for mark in ["", "\u{feff}"] {
-            let text = format!("{mark}{}", text.replace('\n', line_end));
-            forms.push(text.encode_utf16().flat_map(u16::to_le_bytes).collect());
-            forms.push(text.encode_utf16().flat_map(u16::to_be_bytes).collect());
-            forms.push(text.into_bytes());
-        }
+        let plain = text.replace('\n', line_end);
+        let marked = format!("{BYTE_ORDER_MARK}{plain}");
+        forms.push(marked.encode_utf16().flat_map(u16::to_le_bytes).collect());
+        forms.push(marked.encode_utf16().flat_map(u16::to_be_bytes).collect());
+        forms.extend([marked.into_bytes(), plain.into_bytes()]);
     }
     forms
 }
@@ -168,6 +165,14 @@ mod tests {
             assert!(error.starts_with("line 2 is neither"), "{bytes:?}: {error}");
         }
         assert_eq!(decode_lossy(b"# caf\xe9\ra"), "# caf\u{fffd}\na");
+    }
+
+    #[test]
+    fn utf_16_without_a_mark_is_refused_by_name() {
+        for bytes in [&b"a\0\n\0"[..], b"\0a\0\n", b"\xe9\0"] {
+            let error = decode_secret(bytes).unwrap_err().to_string();
+            assert!(error.contains("UTF-16 without a byte order mark"), "{bytes:?}: {error}");
+        }
     }
 
     #[test]

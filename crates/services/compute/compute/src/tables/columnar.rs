@@ -2,6 +2,7 @@
 
 mod calendar;
 mod footer;
+mod masked;
 mod named;
 mod spelling;
 
@@ -31,10 +32,12 @@ use super::notices::{Notices, missing_columns, unsampled_columns};
 use super::request::Request;
 use super::table::Scan;
 use crate::error::Error;
+use crate::nested::lost_field;
 use crate::session::common_type;
 use crate::storage::{InputFile, store_url};
 
 pub(super) struct ColumnarFiles {
+    kind: Format,
     format: Arc<dyn FileFormat>,
     request: Request,
     schema: SchemaRef,
@@ -43,14 +46,15 @@ pub(super) struct ColumnarFiles {
 impl ColumnarFiles {
     pub(super) async fn open(
         state: &SessionState,
-        format: Format,
+        kind: Format,
         request: &Request,
         files: &[InputFile],
     ) -> Result<Self, Error> {
-        let factory = state.get_file_format_factory(&format.to_string());
-        let factory = factory.ok_or_else(|| Error::failed(format!("{format} is not built in")))?;
+        let factory = state.get_file_format_factory(&kind.to_string());
+        let factory = factory.ok_or_else(|| Error::failed(format!("{kind} is not built in")))?;
         let format = factory.create(state, &request.options.parquet).map_err(Error::of_planning)?;
-        let mut reader = Self { format, request: request.clone(), schema: Schema::empty().into() };
+        let mut reader =
+            Self { kind, format, request: request.clone(), schema: Schema::empty().into() };
         let columns = match request.file_columns() {
             Some(declared) => declared,
             None => reader.sample(state, files).await?,
@@ -118,9 +122,10 @@ impl ColumnarFiles {
         let config = scan.session.config();
         let reads: Vec<_> = scan.selected.iter().map(|&index| self.describe(scan, index)).collect();
         let mut reads = stream::iter(reads).buffered(OPEN_FILES_MAX);
-        let mut files = Vec::new();
+        let (mut files, mut masked) = (Vec::new(), BTreeSet::new());
         while let Some((input, schema, file)) = reads.try_next().await? {
             self.compare(input, &schema, notices)?;
+            masked.extend(masked::columns(self.kind, &schema));
             files.push(file);
         }
         let groups = FileGroup::new(files).split_files(config.target_partitions());
@@ -139,7 +144,8 @@ impl ColumnarFiles {
             .with_projection_indices(Some(scan.projection.clone()))?
             .with_limit(scan.limit)
             .build();
-        self.format.create_physical_plan(scan.session, plan).await
+        let plan = self.format.create_physical_plan(scan.session, plan).await?;
+        masked::cleared(plan, &masked, scan.session)
     }
 
     async fn describe<'a>(
@@ -221,7 +227,9 @@ fn widened(one: &Field, other: &Field) -> Option<Field> {
     families.into_iter().find(|&family| is_of(family, one) && is_of(family, other))?;
     let types = [one.data_type().clone(), other.data_type().clone()];
     let data_type = common_type(&types).or_else(|| type_union_coercion(&types[0], &types[1]))?;
-    Some(Field::new(one.name(), data_type, one.is_nullable() || other.is_nullable()))
+    let keeps_fields = types.iter().all(|narrow| lost_field(narrow, &data_type).is_none());
+    keeps_fields
+        .then(|| Field::new(one.name(), data_type, one.is_nullable() || other.is_nullable()))
 }
 
 /// The number of nested fields whose names differ from another one's only in letter case.

@@ -20,7 +20,7 @@ pub(super) async fn open(
 ) -> Result<Arc<dyn TableProvider>, Error> {
     let (request, mut found) = (request.with_declarations(state).await?, Vec::new());
     for location in &request.locations {
-        let listing = scope.storage.list_with_logs(location).await?;
+        let listing = scope.storage.list_table(location).await?;
         if let (Some(root), [_]) = (logs::delta_root(&listing), &request.locations[..]) {
             let opened = Box::pin(delta::open(scope, state, &request, root)).await;
             return opened.map_err(|it| it.about(format!("the Delta table {root}")));

@@ -107,7 +107,7 @@ fn column(request: &Request, files: &[InputFile], name: &str) -> Result<ArrayRef
 fn inferred_type(texts: &StringArray) -> DataType {
     let kinds = texts.iter().flatten().map(|text| Kind::of(text).unwrap_or(Kind::Text));
     match kinds.fold(Kind::Empty, Kind::join) {
-        kind @ (Kind::Integer | Kind::Date) => kind.data_type(),
+        kind @ (Kind::Integer | Kind::Long | Kind::Date) => kind.data_type(),
         _ => DataType::Utf8,
     }
 }

@@ -8,6 +8,7 @@
 
 mod convert;
 mod csv;
+mod digits;
 mod encoding;
 mod exec;
 mod inspect;

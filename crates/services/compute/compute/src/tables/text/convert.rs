@@ -4,11 +4,18 @@ use std::borrow::Cow;
 
 use datafusion::arrow::array::{Array, ArrayRef, StringBuilder};
 use datafusion::arrow::compute::cast;
-use datafusion::arrow::datatypes::{DataType, Field, TimeUnit};
+use datafusion::arrow::datatypes::{
+    DECIMAL_DEFAULT_SCALE, DECIMAL128_MAX_PRECISION, DataType, Field, TimeUnit,
+};
 
+use super::digits::{DOUBLE_DIGITS, Digits};
 use super::source::Fault;
 use super::values::{Kind, Notation, Spelling, has_nanoseconds};
 use crate::tables::notices::excerpt;
+
+/// A column that is declared as `NUMERIC` or `DECIMAL` without a scale. Its user has not asked for rounding.
+const PLAIN_NUMERIC: DataType =
+    DataType::Decimal128(DECIMAL128_MAX_PRECISION, DECIMAL_DEFAULT_SCALE);
 
 /// A value that its column cannot hold.
 #[derive(Debug)]
@@ -68,16 +75,7 @@ impl Converter<'_> {
     /// Rewrites a text for Arrow's cast. Returns `None` if the cast would change its meaning.
     fn plain<'t>(&self, text: &'t str, data_type: &DataType) -> Option<Cow<'t, str>> {
         if data_type.is_numeric() {
-            let mut plain = self.notation.plain(text)?;
-            let is_whole = data_type.is_integer() || !self.is_declared && !data_type.is_floating();
-            if is_whole && let Some((whole, fraction)) = plain.split_once('.') {
-                plain = fraction.bytes().all(|it| it == b'0').then(|| whole.to_owned())?.into();
-            }
-            // Parsing each number twice would be slow, and only these can be text.
-            let is_suspect =
-                plain.trim_start_matches('-').starts_with(['0', '+']) || plain.len() > 38;
-            let is_text = || is_suspect && Kind::of_number(&plain) == Some(Kind::Text);
-            return (self.is_declared || !is_text()).then_some(plain);
+            return self.number(text, data_type);
         }
         match data_type {
             DataType::Date32 if !self.is_declared => {
@@ -96,12 +94,38 @@ impl Converter<'_> {
         }
     }
 
+    /// [`Converter::plain`] for a type of numbers.
+    fn number<'t>(&self, text: &'t str, data_type: &DataType) -> Option<Cow<'t, str>> {
+        let mut plain = self.notation.plain(text)?;
+        if !self.is_declared && !is_kept(&plain, data_type) {
+            return None;
+        }
+        if data_type.is_decimal() && plain.contains(['e', 'E']) {
+            let sign = if plain.starts_with('-') { "-" } else { "" };
+            plain = format!("{sign}{}", Digits::of(&plain)?.written_out()?).into();
+        }
+        let places_max = match *data_type {
+            DataType::Decimal128(_, 0) if !self.is_declared => 0,
+            PLAIN_NUMERIC => DECIMAL_DEFAULT_SCALE as usize,
+            _ if data_type.is_integer() => 0,
+            _ => return Some(plain),
+        };
+        match plain.split_once('.') {
+            Some((_, fraction)) if fraction.trim_end_matches('0').len() > places_max => None,
+            Some((whole, _)) if places_max == 0 => Some(whole.to_owned().into()),
+            _ => Some(plain),
+        }
+    }
+
     pub(super) fn misfit(&self, row: usize, text: &str, data_type: &DataType) -> Misfit {
         let (text, name) = (excerpt(text), type_name(data_type));
         let cause = if self.is_declared {
             let options = match data_type {
                 DataType::Date32 | DataType::Date64 => "date_format, ",
                 DataType::Timestamp(..) => "timestamp_format, ",
+                _ if *data_type == PLAIN_NUMERIC => {
+                    "types (for another scale), decimal_separator, "
+                }
                 _ if data_type.is_numeric() => "decimal_separator, ",
                 _ => "",
             };
@@ -115,6 +139,23 @@ impl Converter<'_> {
             )
         };
         Misfit { row, cause }
+    }
+}
+
+/// Whether an inferred type keeps all digits of a number, unless its cast refuses the number anyway.
+fn is_kept(number: &str, data_type: &DataType) -> bool {
+    // Parsing each number twice would be slow, and only these can lose digits.
+    let is_suspect = number.trim_start_matches('-').starts_with(['0', '+'])
+        || number.len() > DOUBLE_DIGITS && !data_type.is_integer()
+        || number.contains(['e', 'E']);
+    match is_suspect.then(|| Kind::of_number(number)).flatten() {
+        Some(Kind::Text) => false,
+        Some(Kind::Long | Kind::Precise) => !data_type.is_floating(),
+        Some(Kind::Wide) if data_type.is_floating() => {
+            Kind::of_number(&format!("{number}.0")) == Some(Kind::Float)
+        }
+        Some(Kind::Extreme) => data_type.is_floating(),
+        _ => true,
     }
 }
 
@@ -137,6 +178,7 @@ fn type_name(data_type: &DataType) -> String {
         DataType::Float32 => "REAL",
         DataType::Float64 => "DOUBLE",
         DataType::Decimal128(digits, scale) => return format!("DECIMAL({digits}, {scale})"),
+        DataType::Decimal256(..) => "NUMERIC",
         DataType::Date32 => "DATE",
         DataType::Timestamp(..) => "TIMESTAMP",
         DataType::Utf8 | DataType::Utf8View => "VARCHAR",

@@ -1,12 +1,16 @@
 //! Recognizes compression and encoding by the first bytes of a file, and files that are not text.
 
-use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
+use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
+use encoding_rs::{Encoding, UTF_8, WINDOWS_1252};
 
 use crate::storage::Compression;
 use crate::tables::format::Format;
 
 /// Enough bytes for [`compression`].
 pub(super) const MAGIC_BYTES: usize = 10;
+
+/// Makes the detector expect Windows-1252. Without a domain, it takes a lone `£` for a Polish letter.
+const WESTERN_DOMAIN: &[u8] = b"de";
 
 const NOT_TEXT: [(&[u8], &str); 7] = [
     (
@@ -50,34 +54,30 @@ pub(super) fn detect(
     if let Some(certain) = Encoding::for_bom(head).map(|it| it.0).or(chosen) {
         return Ok((certain, false));
     }
-    if let Some(utf16) = utf16(head) {
-        return Ok((utf16, true));
-    }
     // Hive separates fields with the bytes 1 to 3.
     let controls = head.iter().filter(|it| matches!(it, 0 | 4..=8 | 14..=26)).count();
-    if controls > 4 && controls > head.len() / 20 {
-        return Err("this is neither text nor Parquet: export the table as CSV".to_owned());
+    if controls > 4 && controls > head.len() / 20 || head.iter().take(2).any(|byte| *byte == 0) {
+        return Err("this is neither text nor Parquet: export the table as CSV. UTF-16 without a byte order mark needs \
+                    encoding => 'utf-16le' or 'utf-16be'"
+            .to_owned());
     }
     if is_mostly_utf8(head) {
-        Ok((UTF_8, false))
-    } else if is_western(head) {
-        Ok((WINDOWS_1252, true))
-    } else {
-        Err("the text is not UTF-8: name its encoding, as in read_csv('URL', encoding => \
-             'windows-1251'), 'shift_jis' or 'gbk'"
-            .to_owned())
+        return Ok((UTF_8, false));
     }
-}
-
-/// In UTF-16, digits and delimiters have a zero byte, always on the same side.
-fn utf16(head: &[u8]) -> Option<&'static Encoding> {
-    let zeros = |side| head.iter().skip(side).step_by(2).filter(|&&byte| byte == 0).count();
-    let (even, odd) = (zeros(0), zeros(1));
-    let dominates = |one: usize, other: usize| one > head.len() / 8 && one > other * 8;
-    dominates(odd, even).then_some(UTF_16LE).or(dominates(even, odd).then_some(UTF_16BE))
+    let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
+    detector.feed(head, false);
+    match detector.guess(Some(WESTERN_DOMAIN), Utf8Detection::Deny) {
+        western if western == WINDOWS_1252 => Ok((western, true)),
+        // A wrong guess would change every letter.
+        other => Err(format!(
+            "the text is not UTF-8: name its encoding, which seems to be this one: read_csv('URL', encoding => '{}')",
+            other.name().to_lowercase()
+        )),
+    }
 }
 
 /// Other encodings form few valid sequences. With many, the invalid bytes are damage, which the reader reports with its line.
+/// The detector would take such a file for Windows-1252, and all its accented letters would change.
 fn is_mostly_utf8(head: &[u8]) -> bool {
     match std::str::from_utf8(head) {
         Ok(_) => return true,
@@ -91,10 +91,4 @@ fn is_mostly_utf8(head: &[u8]) -> bool {
         invalid += chunk.invalid().len();
     }
     valid >= invalid
-}
-
-/// Western languages have accented letters among plain ones; other scripts have whole words beyond ASCII.
-fn is_western(head: &[u8]) -> bool {
-    let runs = || head.split(u8::is_ascii).map(<[u8]>::len);
-    runs().filter(|&run| run > 2).sum::<usize>() * 2 <= runs().sum()
 }

@@ -51,7 +51,7 @@ pub(super) struct Column {
     pub(super) name: String,
     pub(super) shape: Shape,
     pub(super) notation: Notation,
-    /// Why it is text, if the user may expect another type.
+    /// Says that it is text and why, if the user may expect another type.
     pub(super) remark: Option<String>,
 }
 
@@ -73,7 +73,7 @@ impl Inspected {
         for column in self.columns.iter().filter(is_inferred) {
             if let Some(remark) = &column.remark {
                 let name = excerpt(&column.name);
-                notices.add(&self.file.url, format!("column \"{name}\" is text, because {remark}"));
+                notices.add(&self.file.url, format!("column \"{name}\" {remark}"));
             }
         }
     }

@@ -228,15 +228,33 @@ impl inspect::Survey for Survey<'_> {
     }
 
     fn conclude(self: Box<Self>, _: &mut Vec<String>) -> (Form, Vec<Column>) {
-        let mixed = "its values have no common type (the json_get functions read them)";
         let column = |(name, shape): &(String, Shape)| Column {
             name: name.clone(),
             shape: shape.clone(),
             notation: Notation::Plain,
-            remark: matches!(shape, Shape::Mixed).then(|| mixed.to_owned()),
+            remark: remark(shape),
         };
         (Form::Json, self.members.iter().map(column).collect())
     }
+}
+
+/// Why a column, or a field of it, is text.
+fn remark(shape: &Shape) -> Option<String> {
+    if let Shape::Mixed = shape {
+        return Some(
+            "is text, because its values have no common type (the json_get functions read them)"
+                .to_owned(),
+        );
+    }
+    let path = shape.path_to_times_in_text()?;
+    let subject = if path.is_empty() {
+        "is text".to_owned()
+    } else {
+        format!("has text in {}", excerpt(&path))
+    };
+    Some(format!(
+        "{subject}, because only some of its values are times (TRY_CAST makes the others NULL)"
+    ))
 }
 
 fn add_members(members: &mut Members, object: &Object<'_>, spelling: &Spelling, depth: usize) {
@@ -251,14 +269,19 @@ fn add_value(shape: &mut Shape, json: &str, spelling: &Spelling, depth: usize) {
         Some(b'{' | b'[') => return add_nested(shape, json, spelling, depth + 1),
         Some(b'n') => Kind::Empty,
         Some(b't' | b'f') => Kind::Boolean,
-        // A string is a date only if an option gives its format.
-        Some(b'"') => {
-            let iso = spelling.by_format(&json[1..json.len() - 1]);
-            iso.and_then(|iso| Kind::of(&iso)).unwrap_or(Kind::Text)
-        }
+        Some(b'"') => return shape.join(&shape_of_string(json, spelling)),
         _ => Kind::of_number(json).unwrap_or(Kind::Text),
     };
     shape.join(&Shape::Scalar(kind));
+}
+
+/// A string is a time or text. Digits in quotes were meant as text.
+fn shape_of_string(json: &str, spelling: &Spelling) -> Shape {
+    let Ok(Text(text)) = serde_json::from_str(json) else { return Shape::Scalar(Kind::Text) };
+    if text.is_empty() {
+        return Shape::Blank;
+    }
+    Shape::Scalar(Kind::of_time(&spelling.iso_time(&text)).unwrap_or(Kind::Text))
 }
 
 fn add_nested(shape: &mut Shape, json: &str, spelling: &Spelling, depth: usize) {
@@ -281,6 +304,6 @@ fn add_nested(shape: &mut Shape, json: &str, spelling: &Spelling, depth: usize) 
                 *shape = Shape::Mixed;
             }
         }
-        Shape::Scalar(_) | Shape::Mixed => {}
+        Shape::Scalar(_) | Shape::Blank | Shape::TimesAndText | Shape::Mixed => {}
     }
 }

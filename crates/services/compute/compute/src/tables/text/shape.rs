@@ -12,6 +12,10 @@ pub(super) enum Shape {
     Scalar(Kind),
     List(Box<Shape>),
     Object(Members),
+    /// Empty JSON strings. Among times they are NULL, like the empty fields of CSV.
+    Blank,
+    /// JSON strings of which only some are times.
+    TimesAndText,
     /// JSON values without a common type. They are read as their text.
     Mixed,
 }
@@ -27,16 +31,41 @@ impl Shape {
         matches!(self, Self::Scalar(Kind::Empty))
     }
 
+    fn is_of_strings(&self) -> bool {
+        match self {
+            Self::Scalar(kind) => *kind == Kind::Text || kind.is_time(),
+            other => matches!(other, Self::Blank | Self::TimesAndText),
+        }
+    }
+
+    /// The subscripts that lead to [`Shape::TimesAndText`], such as `['created']`, if it has that.
+    pub(super) fn path_to_times_in_text(&self) -> Option<String> {
+        match self {
+            Self::TimesAndText => Some(String::new()),
+            Self::List(items) => Some(format!("[...]{}", items.path_to_times_in_text()?)),
+            Self::Object(members) => members.iter().find_map(|(name, shape)| {
+                let rest = shape.path_to_times_in_text()?;
+                Some(format!("['{name}']{rest}"))
+            }),
+            Self::Scalar(_) | Self::Blank | Self::Mixed => None,
+        }
+    }
+
     /// Widens the shape, so that it also holds the values of another.
     pub(super) fn join(&mut self, other: &Self) {
         match (&mut *self, other) {
             _ if other.is_empty() => {}
             (Self::Scalar(Kind::Empty), _) => *self = other.clone(),
-            (Self::Scalar(kind), Self::Scalar(other)) => {
-                let joined = kind.join(*other);
-                let is_mixed = joined == Kind::Text && kind != other;
-                *self = if is_mixed { Self::Mixed } else { Self::Scalar(joined) };
+            (Self::Scalar(kind), Self::Scalar(other))
+                if kind == other || kind.join(*other) != Kind::Text =>
+            {
+                *kind = kind.join(*other);
             }
+            (known, _) if known.is_of_strings() && other.is_of_strings() => match (&known, other) {
+                (_, Self::Blank) => {}
+                (Self::Blank, _) => *known = other.clone(),
+                _ => *known = Self::TimesAndText,
+            },
             (Self::List(items), Self::List(other)) => items.join(other),
             (Self::Object(members), Self::Object(other)) => {
                 other.iter().for_each(|(name, shape)| members.entry(name).join(shape));
@@ -57,7 +86,7 @@ impl Shape {
                     members.iter().map(|(name, it)| Field::new(name, it.data_type(), true));
                 DataType::Struct(fields.collect())
             }
-            Self::Object(_) | Self::Mixed => DataType::Utf8,
+            Self::Object(_) | Self::Blank | Self::TimesAndText | Self::Mixed => DataType::Utf8,
         }
     }
 }

@@ -8,7 +8,9 @@ use datafusion::arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType, TimeUnit}
 use regex::Regex;
 use serde::{Deserialize, Serialize};
 
+use super::digits::{DOUBLE_DIGITS, Digits};
 use crate::error::Error;
+use crate::numeric::NUMERIC;
 use crate::tables::options::Options;
 
 const DATE_BYTES: usize = "2024-05-01".len();
@@ -22,10 +24,18 @@ pub(in crate::tables) enum Kind {
     #[default]
     Empty,
     Boolean,
+    /// An integer that DOUBLE keeps too.
     Integer,
+    /// Any other integer of 64 bits.
+    Long,
     /// An integer beyond 64 bits.
     Wide,
+    /// A fraction that DOUBLE and NUMERIC keep.
     Float,
+    /// A number that only DOUBLE keeps, such as `NaN` or `1e300`.
+    Extreme,
+    /// A fraction that only NUMERIC keeps.
+    Precise,
     Date,
     Timestamp {
         has_zone: bool,
@@ -48,24 +58,42 @@ impl Kind {
         let digits = unsigned.bytes().take_while(u8::is_ascii_digit).count();
         if digits == 0 && !unsigned.starts_with('.') {
             let is_special = matches!(unsigned, "NaN" | "nan" | "inf" | "Inf" | "Infinity");
-            return is_special.then_some(Self::Float);
+            return is_special.then_some(Self::Extreme);
         }
         let is_padded = digits > 1 && unsigned.starts_with('0');
         if digits < unsigned.len() {
-            let is_exact = text.parse::<f64>().ok()?.is_finite() && !is_padded;
-            return Some(if is_exact { Self::Float } else { Self::Text });
+            let double = text.parse().ok()?;
+            return Some(if is_padded { Self::Text } else { Self::of_fraction(text, double) });
         }
         let is_telephone = text.starts_with('+') && digits >= TELEPHONE_DIGITS;
         Some(if is_padded || is_telephone || digits > usize::from(DECIMAL128_MAX_PRECISION) {
             Self::Text
-        } else if text.parse::<i64>().is_ok() {
+        } else if text.parse::<i64>().is_err() {
+            Self::Wide
+        } else if digits <= DOUBLE_DIGITS
+            || Self::of_fraction(text, text.parse().ok()?) == Self::Float
+        {
             Self::Integer
         } else {
-            Self::Wide
+            Self::Long
         })
     }
 
-    fn of_time(text: &str) -> Option<Self> {
+    /// `double` is the nearest one to the text.
+    fn of_fraction(text: &str, double: f64) -> Self {
+        if text.len() <= DOUBLE_DIGITS && !text.contains(['e', 'E']) {
+            return Self::Float;
+        }
+        let Some(digits) = Digits::of(text) else { return Self::Text };
+        match (digits.are_kept_by(double), digits.fit_numeric()) {
+            (true, true) => Self::Float,
+            (true, false) => Self::Extreme,
+            (false, true) => Self::Precise,
+            (false, false) => Self::Text,
+        }
+    }
+
+    pub(super) fn of_time(text: &str) -> Option<Self> {
         let bytes = text.as_bytes();
         if bytes.len() < DATE_BYTES || bytes[4] != b'-' || bytes[7] != b'-' {
             return None;
@@ -82,12 +110,14 @@ impl Kind {
     }
 
     pub(in crate::tables) fn join(self, other: Self) -> Self {
-        use Kind::{Date, Empty, Float, Integer, Text, Timestamp, Wide};
+        use Kind::{Date, Empty, Extreme, Float, Integer, Long, Precise, Text, Timestamp, Wide};
         match (self, other) {
             _ if self == other => self,
             (Empty, kind) | (kind, Empty) => kind,
-            (Integer, kind @ (Wide | Float)) | (kind @ (Wide | Float), Integer) => kind,
-            (Wide, Float) | (Float, Wide) => Float,
+            (Integer, kind) | (kind, Integer) if kind.is_number() => kind,
+            (Long, Wide) | (Wide, Long) => Wide,
+            (Float, Extreme) | (Extreme, Float) => Extreme,
+            (Long | Wide | Float | Precise, Long | Wide | Float | Precise) => Precise,
             (Date, kind @ Timestamp { .. }) | (kind @ Timestamp { .. }, Date) => kind,
             (
                 Timestamp { has_zone, has_nanoseconds },
@@ -101,16 +131,25 @@ impl Kind {
     }
 
     pub(super) fn is_number(self) -> bool {
-        matches!(self, Self::Integer | Self::Wide | Self::Float)
+        matches!(self, Self::Integer | Self::Long | Self::Wide) || self.is_fraction()
+    }
+
+    pub(super) fn is_fraction(self) -> bool {
+        matches!(self, Self::Float | Self::Extreme | Self::Precise)
+    }
+
+    pub(super) fn is_time(self) -> bool {
+        matches!(self, Self::Date | Self::Timestamp { .. })
     }
 
     pub(in crate::tables) fn data_type(self) -> DataType {
         match self {
             Self::Empty | Self::Text => DataType::Utf8,
             Self::Boolean => DataType::Boolean,
-            Self::Integer => DataType::Int64,
+            Self::Integer | Self::Long => DataType::Int64,
             Self::Wide => DataType::Decimal128(DECIMAL128_MAX_PRECISION, 0),
-            Self::Float => DataType::Float64,
+            Self::Float | Self::Extreme => DataType::Float64,
+            Self::Precise => NUMERIC,
             Self::Date => DataType::Date32,
             Self::Timestamp { has_zone, has_nanoseconds } => DataType::Timestamp(
                 if has_nanoseconds { TimeUnit::Nanosecond } else { TimeUnit::Microsecond },
@@ -242,7 +281,7 @@ impl Spelling {
     pub(super) fn kinds(&self, text: &str) -> [Option<Kind>; 3] {
         let plain = self.by_format(text).map_or_else(|| Kind::of(text), |iso| Kind::of(&iso));
         let is_decided = match plain {
-            Some(Kind::Float | Kind::Text) => !text.contains('.'),
+            Some(kind) if kind.is_fraction() || kind == Kind::Text => !text.contains('.'),
             Some(_) => true,
             None => !text.starts_with(|it: char| it.is_ascii_digit() || "+-,".contains(it)),
         };
@@ -267,6 +306,12 @@ mod tests {
             ("007", Some(Kind::Text)),
             ("+4930123456", Some(Kind::Text)),
             ("0.5", Some(Kind::Float)),
+            ("9007199254740993", Some(Kind::Long)),
+            ("0.30000000000000004", Some(Kind::Float)),
+            ("1.000000000000000056e-01", Some(Kind::Float)),
+            ("1234567890123456.78", Some(Kind::Precise)),
+            ("1e300", Some(Kind::Extreme)),
+            ("1e-999", Some(Kind::Text)),
             ("1e999", Some(Kind::Text)),
             ("2024-02-29", Some(Kind::Date)),
             (

@@ -116,7 +116,7 @@ impl inspect::Survey for Survey<'_> {
                 name: name.clone(),
                 shape: Shape::Scalar(if tally.texts > 0 { Kind::Text } else { tally.kind }),
                 notation,
-                remark: evidence.remark(notation),
+                remark: evidence.remark(notation).map(|cause| format!("is text, because {cause}")),
             });
         }
         (Form::Csv(self.head.dialect), columns)
@@ -157,7 +157,7 @@ impl Evidence {
     fn has_decimal_comma(&self) -> Option<bool> {
         let (point, comma) = (self.of(Notation::Grouped), self.of(Notation::Comma));
         let wins = |one: &Tally, other: &Tally| {
-            one.texts < other.texts && one.is_mostly(|it| it == Kind::Float)
+            one.texts < other.texts && one.is_mostly(Kind::is_fraction)
         };
         (wins(comma, point) || wins(point, comma)).then(|| wins(comma, point))
     }

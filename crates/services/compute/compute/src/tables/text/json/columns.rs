@@ -12,6 +12,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use super::{Object, Text};
+use crate::json::{Kind, scan, value};
 use crate::tables::notices::excerpt;
 use crate::tables::text::convert::{Converter, Misfit, check_nulls};
 use crate::tables::text::read::Wanted;
@@ -91,6 +92,9 @@ struct Decoder<'a> {
 
 impl Decoder<'_> {
     fn column(&self, values: &[Option<&str>], data_type: &DataType) -> Result<ArrayRef, Misfit> {
+        if let Some(kind) = Kind::of(data_type) {
+            return self.documents(values, kind);
+        }
         match data_type {
             DataType::List(item) => self.list(&self.parse(values, data_type)?, item),
             DataType::Struct(fields) => self.object(&self.parse(values, data_type)?, fields),
@@ -105,6 +109,15 @@ impl Decoder<'_> {
                 self.converter.convert(texts.iter().map(Option::as_deref), data_type)
             }
         }
+    }
+
+    /// A column that is declared as `json` or `jsonb`.
+    fn documents(&self, values: &[Option<&str>], kind: Kind) -> Result<ArrayRef, Misfit> {
+        let texts = self.each(values, &kind.data_type(), |json| match kind {
+            Kind::Json => scan::check(json, kind).ok().map(|()| Cow::Borrowed(json)),
+            Kind::Jsonb => value::normalized(json).ok().map(Cow::Owned),
+        })?;
+        Ok(kind.column(texts.into_iter().collect()))
     }
 
     fn parse<'t, T: Deserialize<'t>>(

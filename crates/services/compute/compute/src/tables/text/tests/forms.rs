@@ -38,7 +38,7 @@ fn saved_forms_of_a_table_give_the_same_rows() {
         (PLAIN.replace("5\n", "5,\n").into(), &[]),
         (format!("\u{feff}{PLAIN}").into(), &[]),
         (utf16(&format!("\u{feff}{PLAIN}"), u16::to_be_bytes), &[]),
-        (utf16(PLAIN, u16::to_le_bytes), &["encoding => 'utf-16le'"]),
+        (utf16(&format!("\u{feff}{PLAIN}"), u16::to_le_bytes), &[]),
         (encoding_rs::WINDOWS_1252.encode(PLAIN).0.into(), &["encoding => 'windows-1252'"]),
         (gzip(PLAIN), &[]),
         (semicolons.clone().into(), &["delimiter => ';'"]),
@@ -144,7 +144,15 @@ fn other_files_are_named_for_what_they_are() {
     json(PLAIN).fails(&["line 1:", "id,name"]);
     csv(&gzip(PLAIN)[..30]).fails(&["f0", "damaged"]);
     let russian = encoding_rs::WINDOWS_1251.encode("a,b\n1,Москва\n").0;
-    csv(&russian).fails(&["encoding"]);
+    csv(&russian).fails(&["encoding => 'windows-1251'"]);
+    let unmarked = utf16(PLAIN, u16::to_le_bytes);
+    csv(&unmarked).fails(&["without a byte order mark"]);
+    csv(&unmarked).with("encoding", "utf-16le").gives(&ROWS, &[]);
+    for word in ["£5", "20 °C", "½", "Škoda", "ação", "Größe"] {
+        let content = format!("a,b\n1,x {word}\n");
+        let western = encoding_rs::WINDOWS_1252.encode(&content).0;
+        csv(&western).gives(&[&format!("1|x {word}")], &["windows-1252"]);
+    }
     csv(&russian).with("encoding", "cp1251").gives(&["1|Москва"], &[]);
     csv(b"a,b\n1,\xc3\xa4\xc3\xb6\n2,\xff\n").fails(&["line 3:", "UTF-8"]);
 }
