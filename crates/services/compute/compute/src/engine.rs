@@ -71,15 +71,17 @@ impl Engine {
         let (local, local_streams) = mpsc::channel(limits::LOCAL_STREAMS_QUEUE);
         let leader = peers.leader();
         let dialer = Dialer::new(peers.clone(), local.clone(), handle.clone());
+        let as_node = access_control.as_node(Context::new(GroupId::DEFAULT));
+        let availability = as_node.environment().availability.clone();
         let shuffle = Arc::new(Shuffle {
+            availability: availability.clone(),
             outputs: MapStore::new(directories.maps.clone()),
             dialer: Dialer::new(peers.clone(), local, handle.clone()),
         });
         let resources =
             Resources::new(config.clone(), vec![directories.work.clone(), directories.maps]);
         let sockets = Sockets::new(directories.sockets, dialer.clone(), handle.clone())?;
-        let storage =
-            Storage::new(access_control.as_node(Context::new(GroupId::DEFAULT)), files.clone());
+        let storage = Storage::new(as_node, files.clone());
         let topics = Arc::new(TopicReader::new(&access_control, dialer.clone()));
         let codec = Arc::new(SynodCodec::default());
         let sessions = Sessions::new(
@@ -136,7 +138,7 @@ impl Engine {
             shuffle,
         );
         runtime.spawn(served);
-        runtime.spawn(worker.run());
+        runtime.spawn(worker.run(availability));
         runtime.spawn(jobs::runner::run(gateway.inner.clone()));
         runtime.spawn(
             LeadershipWatcher { store, leader, sessions, leader_term: leader_term_sender }.run(),
@@ -213,7 +215,7 @@ impl Drop for Engine {
 fn threads() -> io::Result<Runtime> {
     Builder::new_multi_thread()
         .worker_threads(limits::ENGINE_THREADS)
-        .max_blocking_threads(limits::BLOCKING_THREADS_MAX)
+        .max_blocking_threads(limits::BLOCKING_THREADS_MAX + limits::PLANNING_THREADS_MAX)
         .thread_stack_size(limits::PLANNING_STACK_BYTES)
         .thread_name("synod-compute")
         .enable_all()

@@ -18,7 +18,8 @@ const MARKER_START: &str = "<synod-error:";
 const MARKER_END: char = '>';
 
 /// Why a request failed, in one line for its user.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[error("{text}")]
 pub struct Error {
     code: Code,
     text: String,
@@ -109,14 +110,6 @@ impl Error {
         Self::within(text).unwrap_or_else(|| Self::failed(reworded(text)))
     }
 }
-
-impl fmt::Display for Error {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.text)
-    }
-}
-
-impl std::error::Error for Error {}
 
 struct Marked(Error);
 

@@ -25,6 +25,7 @@ use ballista_executor::execution_loop;
 use ballista_executor::executor::Executor;
 use ballista_executor::health::ExecutorHealth;
 use ballista_executor::metrics::ExecutorMetricsCollector;
+use synod_access::Availability;
 use synod_consensus::StoreId;
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, watch};
@@ -86,16 +87,20 @@ impl Worker {
     }
 
     /// Polls for tasks and runs them. Never returns; dropping the future ends the tasks.
-    pub(crate) async fn run(self) {
+    ///
+    /// A node whose disk hangs still answers, and would get tasks that never end. So it leaves the engine until its disk works again,
+    /// and the leader treats it as lost.
+    pub(crate) async fn run(self, availability: Availability) {
         let id = self.executor.metadata.id.clone();
         let listener = WakeListener {
             dialer: self.dialer.clone(),
             leader: self.leader.clone(),
             executor: id,
+            availability: availability.clone(),
             poll_now: self.poll_now.clone(),
             on_leader_term: self.on_leader_term(),
         };
-        let poller = Poller::new(self.dialer, self.leader, self.tasks);
+        let poller = Poller::new(self.dialer, self.leader, self.tasks, availability);
         // Ballista's loop needs a gRPC client. This one calls the service directly, without a
         // connection.
         let scheduler = SchedulerGrpcServer::new(PollOnly(poller))

@@ -15,7 +15,7 @@
 //! | modules | job |
 //! |---|---|
 //! | [`wire`], [`limits`], [`error`], `config`, `caller` | messages and settings |
-//! | [`time`], [`spreadsheet`] | values |
+//! | [`time`], [`text`], [`json`], [`spreadsheet`] | values |
 //! | `network`, [`storage`], `topics` | other engines, files and messages |
 //! | `session` | how DataFusion plans and runs |
 //! | `scheduler`, `scope` | Ballista's scheduler on the leader, and what one attempt of a request has of it |
@@ -55,9 +55,12 @@ pub mod error;
 mod executor;
 pub mod gateway;
 pub mod jobs;
+pub mod json;
 pub mod limits;
 pub mod mapreduce;
+mod nested;
 mod network;
+pub mod numeric;
 mod scheduler;
 mod scope;
 mod server;
@@ -66,6 +69,7 @@ pub mod spreadsheet;
 pub mod sql;
 pub mod storage;
 mod tables;
+pub mod text;
 pub mod time;
 mod topics;
 pub mod wire;

@@ -35,13 +35,41 @@ pub const PLANNING_STACK_BYTES: usize = 256 << 20;
 /// a heartbeat does not wait while a large answer is encoded.
 pub const ENGINE_THREADS: usize = 2;
 
-/// The number of scheduler threads, on the leader only. They assign tasks, and plan queries, each
-/// of which takes tens of milliseconds.
+/// The number of scheduler threads, on the leader only. They assign tasks, and divide plans into stages.
 pub const SCHEDULER_THREADS: usize = 2;
 
 /// The maximum number of threads for file access, for the engine and the scheduler each. Tokio's
 /// default of 512 is too much beside a node.
 pub const BLOCKING_THREADS_MAX: usize = 16;
+
+// --- planning ---
+
+/// The number of threads that plan or answer queries on the leader at a time, besides [`BLOCKING_THREADS_MAX`]. As many as there
+/// are jobs, so that a short statement shares the cores with long ones, and does not wait for them.
+pub const PLANNING_THREADS_MAX: usize = JOBS_MAX;
+
+/// How long one step of planning may keep its thread. The largest queries of benchmarks take less than a second.
+pub const PLANNING_TIME_MAX: Duration = Duration::from_secs(60);
+
+/// The parts that planning may add to any expression by copying its operands, besides [`EXPANSION_FACTOR_MAX`]. Copies that double
+/// at each level reach it after about ten levels.
+pub const EXPANSION_PARTS_MAX: usize = 4096;
+
+/// The parts that each written part of an expression may become. A rewrite into other functions takes up to a few dozen.
+pub const EXPANSION_FACTOR_MAX: usize = 32;
+
+/// The parts that a condition may gain by moving below select lists, whose expressions replace its columns. Moving it only
+/// saves work, so a larger one stays.
+pub const PUSHED_PARTS_MAX: usize = 256;
+
+/// The operators that a plan may have in the second and further uses of its views and `WITH` queries. Planning them takes seconds.
+pub const REPEATED_OPERATORS_MAX: usize = 4096;
+
+/// The grouping sets of one `GROUP BY`, as in PostgreSQL.
+pub const GROUPING_SETS_MAX: usize = 4096;
+
+/// The items of a select list: as many as a file can have columns. Planning them takes quadratic time.
+pub const SELECTED_ITEMS_MAX: usize = 16_384;
 
 // --- jobs ---
 

@@ -1,9 +1,10 @@
 //! What one attempt of a request has on the leader.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use datafusion::prelude::SessionContext;
+use parking_lot::Mutex;
 use synod_access::Access;
 use synod_auth::Need;
 use synod_files_server::Files;
@@ -98,7 +99,7 @@ impl Scope {
 
     /// Prints a line on the client's stderr, once.
     pub(crate) fn notice(&self, text: impl Into<String>) {
-        let mut noticed = self.noticed.lock().expect("no holder panics");
+        let mut noticed = self.noticed.lock();
         let text = if noticed.len() < NOTICES_MAX {
             text.into()
         } else {

@@ -3,6 +3,7 @@
 //! # Invariants
 //! - The service of files decides what the user may do: when the leader [resolves](Storage::resolve) a name, and in the entry that
 //!   publishes an [`Output`]. Tasks read only what it has granted, and write only staged files.
+//! - All tables of a request have their stored files of one moment, unless a log of their own says which files count.
 //! - A read returns bytes of the version that was resolved, or an error that names the file.
 
 mod compression;
@@ -15,6 +16,7 @@ mod pattern;
 mod stored;
 mod writer;
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -22,9 +24,11 @@ use bytes::Bytes;
 use datafusion::execution::TaskContext;
 use futures::StreamExt;
 use futures::stream::BoxStream;
+use parking_lot::{Mutex, MutexGuard};
 use synod_access::Access;
 use synod_auth::Need;
-use synod_files_server::{Files, Grants, Right};
+use synod_files_server::{Files, Grants, Right, Snapshot};
+use synod_mvcc::Revision;
 
 pub(crate) use self::object_store::VersionStore;
 pub use self::object_store::store_url;
@@ -33,7 +37,9 @@ pub use compression::Compression;
 pub use input::InputFile;
 pub(crate) use local::blocking;
 pub(crate) use logs::{Listing, Log, LogKind};
-pub use output::{Begun, Output, OutputKind, PARTS_MAX};
+pub use output::{
+    Begun, Extent, Layout, Output, OutputKind, Overwrite, PARTS_MAX, partition_columns,
+};
 pub use stored::is_stored;
 pub use writer::FileWriter;
 
@@ -45,13 +51,23 @@ pub type ByteStream = BoxStream<'static, Result<Bytes, Error>>;
 pub struct Storage {
     access: Access,
     grants: Option<Grants>,
+    tables: Arc<Mutex<Tables>>,
+}
+
+/// The files of a request's tables.
+#[derive(Default, Debug)]
+struct Tables {
+    /// By the URL of their directory, or else by their name.
+    listings: BTreeMap<String, Listing>,
+    snapshot: Snapshot,
 }
 
 impl Storage {
     /// Without `files`, there are only those on the nodes' disks.
     #[must_use]
     pub fn new(access: Access, files: Option<Files>) -> Self {
-        Self { grants: files.map(|files| Grants::new(files, access.clone())), access }
+        let grants = files.map(|files| Grants::new(files, access.clone()));
+        Self { access, grants, tables: Arc::default() }
     }
 
     /// The storage of the node that runs a task.
@@ -77,8 +93,12 @@ impl Storage {
 
     /// Like [`Storage::resolve`], but there may be no files. It may miss logs above a stored name.
     pub(crate) async fn list(&self, name: &str) -> Result<Listing, Error> {
+        self.list_in(name, &Snapshot::default()).await
+    }
+
+    async fn list_in(&self, name: &str, snapshot: &Snapshot) -> Result<Listing, Error> {
         let found = if is_stored(name) {
-            stored::resolve(self, name).await
+            stored::resolve(self, name, snapshot).await
         } else {
             self.resolve_local(name).await
         };
@@ -88,13 +108,42 @@ impl Storage {
         Ok(listing)
     }
 
-    /// Like [`Storage::list`], with all logs.
-    pub(crate) async fn list_with_logs(&self, name: &str) -> Result<Listing, Error> {
-        let mut listing = self.list(name).await?;
+    /// Like [`Storage::list`], with all logs, and at the moment of the request's first table.
+    pub(crate) async fn list_table(&self, name: &str) -> Result<Listing, Error> {
+        let snapshot = self.tables().snapshot.clone();
+        let mut listing = self.list_in(name, &snapshot).await?;
         if is_stored(name) {
             listing.logs.extend(stored::logs_above(self, name, &listing).await?);
         }
-        Ok(listing)
+        let table = listing.directory.clone().unwrap_or_else(|| name.to_owned());
+        Ok(self.tables().listings.entry(table).or_insert(listing).clone())
+    }
+
+    /// Ends the listing of tables. A job may run for hours, and its snapshot would keep the engine from freeing space.
+    pub(crate) fn release_snapshot(&self) {
+        self.tables().snapshot = Snapshot::default();
+    }
+
+    /// The revision at which the request has first listed a table with the file or directory at a URL; `None` if it has not.
+    fn revision_read_of(&self, url: &str) -> Option<Revision> {
+        let tables = self.tables();
+        let overlapping = tables.listings.values().filter(|listing| listing.overlaps(url));
+        overlapping.filter_map(|listing| listing.revision).min()
+    }
+
+    /// The URLs of the files in all tables that the request has listed.
+    fn urls_read(&self) -> BTreeSet<String> {
+        let tables = self.tables();
+        tables
+            .listings
+            .values()
+            .flat_map(|listing| &listing.files)
+            .map(|file| file.url.clone())
+            .collect()
+    }
+
+    fn tables(&self) -> MutexGuard<'_, Tables> {
+        self.tables.lock()
     }
 
     async fn resolve_local(&self, name: &str) -> Result<Listing, Error> {

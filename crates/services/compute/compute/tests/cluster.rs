@@ -32,7 +32,7 @@ fn queries_over_csv_and_parquet_equal_one_process() {
         "SELECT customer, count(DISTINCT item) AS items FROM 'DIR/parquet/' GROUP BY customer",
         "SELECT c.country, sum(s.amount) AS total FROM 'DIR/parquet/' s \
          JOIN 'DIR/customers.csv' c ON s.customer = c.customer GROUP BY c.country",
-        "SELECT item, avg(amount) FROM 'DIR/parquet/' WHERE amount > 5000 GROUP BY item \
+        "SELECT item, avg(amount::double) FROM 'DIR/parquet/' WHERE amount > 5000 GROUP BY item \
          HAVING count(*) > 10",
         "SELECT id FROM 'DIR/parquet/' WHERE id < 0",
         "CREATE EXTERNAL TABLE t STORED AS CSV LOCATION 'DIR/sales/' OPTIONS ('has_header' 'true'); \

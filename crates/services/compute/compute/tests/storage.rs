@@ -101,8 +101,7 @@ async fn a_read_has_the_resolved_version_or_names_the_file() {
     cluster.write(url, vec![2; size]).await.unwrap();
     let rest = begun.try_collect::<Vec<_>>().await.unwrap().concat();
     assert!(!rest.is_empty() && [&first[..], &rest].concat() == vec![1; size]);
-    let error = cluster.read(&file).await.unwrap_err().to_string();
-    assert!(error.starts_with("s3://data/log: the file was replaced"), "{error}");
+    assert!(cluster.read(&file).await.unwrap() == vec![1; size]);
 
     let path = cluster.directory.path().join("local");
     std::fs::write(&path, "old").unwrap();

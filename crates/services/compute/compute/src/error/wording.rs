@@ -53,10 +53,17 @@ pub(super) fn reworded(text: &str) -> String {
     } else if text.contains("RecursionLimitReached") || text.contains("recursion limit reached") {
         "the query's plan is nested too deeply to be sent to the nodes: store a part of it with COPY, and query that".to_owned()
     } else if text.contains("No field named ") && text.contains("\"outer_ref(") {
-        "a column of an outer query in the select list of a subquery in FROM is not supported without AS: give it a name, and name the table of each column of a NATURAL join".to_owned()
+        "a column of an outer query in the select list of a subquery in FROM is not supported without AS: give it a name".to_owned()
     } else if let Some(table) = word_after("No field named ").filter(|name| is_table(text, name)) {
         format!(
             "{table} as a value, which stands for a whole row, is not supported: name its columns, or write count({table}.*)"
+        )
+    } else if takes_time_for_text(text) {
+        let problem = text.find("No function matches").map_or(text, |at| &text[at..]);
+        let problem = problem.split("You might need").next().unwrap_or(problem);
+        format!(
+            "{}: a time is not text, so use to_char or a cast to text; to read a file's column as text, write read_json(..., types => 'COLUMN VARCHAR')",
+            problem.trim_end_matches(['.', ' ', '\n'])
         )
     } else if let Some(at) = text.find("No function matches") {
         text[at..].to_owned()
@@ -65,6 +72,14 @@ pub(super) fn reworded(text: &str) -> String {
     } else {
         text.to_owned()
     }
+}
+
+/// Whether a pattern or a function of texts has got a date or a timestamp.
+fn takes_time_for_text(error: &str) -> bool {
+    let (problem, candidates) = error.split_once("Candidate functions").unwrap_or((error, ""));
+    let has_time = |text: &str| text.contains("Timestamp") || text.contains("Date");
+    let is_pattern = problem.contains("LIKE expression") || problem.contains("for regex operation");
+    has_time(problem) && (is_pattern || candidates.contains("String") && !has_time(candidates))
 }
 
 /// Whether the name of a missing column is that of a table, whose columns DataFusion lists as valid.

@@ -7,7 +7,7 @@
 //! It then drops its input, with everything that runs there, and returns an error to the writer.
 
 use std::fmt;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::error::{DataFusionError, Result};
@@ -19,6 +19,7 @@ use datafusion::physical_plan::{
     replace_children_if_necessary,
 };
 use futures::{StreamExt, stream};
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::compact::compacted;
@@ -30,7 +31,7 @@ pub(crate) struct Permit(Mutex<Option<watch::Sender<()>>>);
 impl Permit {
     /// Returns the sender whose drop cancels the task. Only the first call returns it.
     pub(crate) fn take(&self) -> Option<watch::Sender<()>> {
-        self.0.lock().expect("nothing panics with it locked").take()
+        self.0.lock().take()
     }
 }
 

@@ -13,6 +13,7 @@ use ballista_core::serde::protobuf::scheduler_grpc_client::SchedulerGrpcClient;
 use ballista_core::serde::protobuf::{PollWorkParams, PollWorkResult};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use synod_access::Availability;
 use synod_backoff::Backoff;
 use synod_consensus::StoreId;
 use tokio::sync::watch;
@@ -23,6 +24,7 @@ pub(crate) struct Poller {
     dialer: Dialer,
     leader: watch::Receiver<Option<StoreId>>,
     tasks: Arc<Tasks>,
+    availability: Availability,
     numbers: AtomicU64,
 }
 
@@ -31,8 +33,9 @@ impl Poller {
         dialer: Dialer,
         leader: watch::Receiver<Option<StoreId>>,
         tasks: Arc<Tasks>,
+        availability: Availability,
     ) -> Self {
-        Self { dialer, leader, tasks, numbers: AtomicU64::new(1) }
+        Self { dialer, leader, tasks, availability, numbers: AtomicU64::new(1) }
     }
 
     async fn try_once(
@@ -69,6 +72,8 @@ impl PollHandler for Poller {
             Backoff { min: limits::POLL_RETRY_DELAY_MIN, max: limits::POLL_RETRY_DELAY_MAX };
         let mut pause = backoff.min;
         loop {
+            // A poll would make the leader take this executor back.
+            self.availability.until_disk_works().await;
             match self.try_once(number, &params).await {
                 Ok(answer) => {
                     self.tasks.reported(&params.task_status);

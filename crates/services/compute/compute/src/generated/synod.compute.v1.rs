@@ -235,8 +235,7 @@ pub struct SqlRequest {
     /// the session after the request.
     #[prost(message, optional, tag = "5")]
     pub session: ::core::option::Option<SqlSession>,
-    /// Set for a client of PostgreSQL's protocol. The text is then one statement in PostgreSQL's
-    /// syntax, which may only read.
+    /// Set for a client of PostgreSQL's protocol. The text is then one statement.
     #[prost(message, optional, tag = "6")]
     pub postgres: ::core::option::Option<PostgresStatement>,
 }
@@ -251,6 +250,9 @@ pub struct PostgresStatement {
     pub describes: bool,
     #[prost(message, repeated, tag = "3")]
     pub settings: ::prost::alloc::vec::Vec<PostgresSetting>,
+    /// Whether the statement changes views, or commits such changes. Otherwise it may only read.
+    #[prost(bool, tag = "4")]
+    pub defines: bool,
 }
 /// A setting of the connection, for pg_settings and current_setting().
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -276,6 +278,15 @@ pub struct SqlSession {
     pub settings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     #[prost(message, repeated, tag = "2")]
     pub definitions: ::prost::alloc::vec::Vec<TemporaryDefinition>,
+    /// Set between BEGIN and COMMIT.
+    #[prost(message, optional, tag = "3")]
+    pub transaction: ::core::option::Option<SqlTransaction>,
+}
+/// Changes of tables and views that are not stored yet.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SqlTransaction {
+    #[prost(string, repeated, tag = "1")]
+    pub statements: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// A table or view that the cluster does not store.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -1,5 +1,6 @@
 //! Runs one attempt of a job on the leader, and ends a job that is stopping.
 
+use std::convert::Infallible;
 use std::sync::Arc;
 
 use synod_consensus::StoreId;
@@ -41,9 +42,21 @@ pub(super) async fn run<R: JobRequest>(
     tokio::select! {
         (ran, reported) = running => reported.and(ran)?,
         refusal = scope.withdrawn() => return Err(refusal.into()),
+        never = probe_disks(inner) => match never {},
     }
     let Job { done, arrow, rows, notices, .. } = live.borrow().job.clone();
     Ok(JobResult { done, arrow, rows, notices })
+}
+
+/// A member notices that its disk hangs only when the others commit entries without it. In a cluster
+/// without writes, it would keep its tasks for ever.
+async fn probe_disks(inner: &Inner) -> Infallible {
+    loop {
+        tokio::time::sleep(limits::DISK_PROBE_INTERVAL).await;
+        if let Err(error) = inner.jobs.store.propose_nothing().await {
+            tracing::debug!(%error, "cannot probe the disks of the members");
+        }
+    }
 }
 
 fn attempt_of(job: &Job) -> JobAttempt {

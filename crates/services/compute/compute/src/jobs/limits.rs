@@ -44,6 +44,9 @@ pub(super) const BACKOFF_MAX: Duration = Duration::from_secs(30);
 /// The delay before the leader asks an unavailable group again. An election takes about as long.
 pub(super) const RETRY_DELAY: Duration = Duration::from_secs(1);
 
+/// The interval of the entries that show a hung disk while a job runs. Most queries end before the first.
+pub(super) const DISK_PROBE_INTERVAL: Duration = Duration::from_secs(5);
+
 /// How long a cancel waits for the end of its job. Removing staged files usually takes milliseconds,
 /// and clients wait five seconds for a response.
 pub(super) const CANCEL_TIMEOUT: Duration = Duration::from_secs(2);

@@ -1,8 +1,8 @@
 //! The jobs that this node runs as the leader, with their progress.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard};
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::watch;
 
 use super::record::{Event, Record};
@@ -96,7 +96,7 @@ impl Registry {
     }
 
     fn lock(&self) -> MutexGuard<'_, Contents> {
-        self.0.lock().expect("no holder panics")
+        self.0.lock()
     }
 }
 

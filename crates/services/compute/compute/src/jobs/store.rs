@@ -17,7 +17,7 @@ use synod_access::{Access, ClusterClock, Decision, Failure, FirstState, read_dec
 use synod_auth::user_key;
 use synod_catalog::PutIfUnchanged;
 use synod_consensus::GroupId;
-use synod_mvcc::{Command, KeyRange, KeyValue, Range, Reply};
+use synod_mvcc::{Command, Delete, KeyRange, KeyValue, Range, Reply};
 use tonic::Status;
 
 use super::record::{Event, Record, expired};
@@ -166,6 +166,13 @@ impl Store {
             self.meta.propose(&compact).await.map_err(unavailable)?;
         }
         Ok(())
+    }
+
+    /// Has every member write an entry that changes nothing.
+    pub(super) async fn propose_nothing(&self) -> Result<(), Failure> {
+        // No job has an empty id.
+        let delete = Delete { range: KeyRange::single(key(RECORDS, "")), want_previous: false };
+        self.meta.propose(&Command::Delete(delete)).await.map(drop)
     }
 
     async fn update<T>(

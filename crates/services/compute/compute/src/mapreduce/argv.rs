@@ -3,38 +3,24 @@
 //! The rules are those of Hadoop Streaming: whitespace separates arguments, and text between `'` or
 //! `"` keeps its spaces. Nothing is expanded, so a pipe or a variable is an ordinary argument.
 
-use std::fmt;
-
 use super::limits::ARGUMENTS_MAX;
 
 /// Why a command line is invalid.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum CommandError {
     /// It names no program.
+    #[error("the command is empty; name a program and its arguments")]
     Empty,
     /// A quote is not closed.
+    #[error("the quote {0} is not closed; close it, or put it in quotes of the other kind")]
     OpenQuote(char),
     /// It has more than [`ARGUMENTS_MAX`] arguments.
+    #[error("the command has more than {ARGUMENTS_MAX} arguments")]
     TooMany,
     /// It contains a zero byte, which is impossible in an argument.
+    #[error("the command contains a zero byte, which no argument can")]
     ZeroByte,
 }
-
-impl fmt::Display for CommandError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Empty => write!(f, "the command is empty; name a program and its arguments"),
-            Self::OpenQuote(quote) => write!(
-                f,
-                "the quote {quote} is not closed; close it, or put it in quotes of the other kind"
-            ),
-            Self::TooMany => write!(f, "the command has more than {ARGUMENTS_MAX} arguments"),
-            Self::ZeroByte => write!(f, "the command contains a zero byte, which no argument can"),
-        }
-    }
-}
-
-impl std::error::Error for CommandError {}
 
 /// Returns the arguments of a command line, the program first.
 ///

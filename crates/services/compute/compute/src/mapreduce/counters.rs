@@ -4,10 +4,11 @@
 //! of each task, so it counts each task once.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt};
 use memchr::memchr_iter;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::limits::{COUNTER_OVERHEAD_BYTES, COUNTERS_BYTES_MAX};
 use super::lines::Text;
@@ -102,6 +103,6 @@ impl Tally {
     }
 
     fn lock(&self) -> MutexGuard<'_, Counters> {
-        self.0.lock().expect("no holder panics")
+        self.0.lock()
     }
 }

@@ -3,6 +3,7 @@
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryFutureExt, TryStreamExt};
 use prost::Message;
+use synod_access::Availability;
 use synod_consensus::StoreId;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
@@ -36,6 +37,8 @@ pub(crate) struct Shuffle {
     pub(crate) outputs: MapStore,
     /// Has connections of its own. A reducer that reads slowly fills the window of a connection, and must not delay polls.
     pub(crate) dialer: Dialer,
+    /// While this node's disk is stalled, its outputs count as lost: a reducer could wait for them forever.
+    pub(crate) availability: Availability,
 }
 
 impl Shuffle {
@@ -86,6 +89,9 @@ impl shuffle_server::Shuffle for Shuffle {
         &self,
         request: Request<ListMapOutputsRequest>,
     ) -> Result<Response<MapOutputList>, Status> {
+        if self.availability.is_disk_stalled() {
+            return Ok(Response::new(MapOutputList::default()));
+        }
         let store = self.outputs.clone();
         let listing = spawn_blocking(move || store.list(&request.get_ref().job));
         Ok(Response::new(MapOutputList { outputs: listing.await.map_err(|_| stopping())? }))
@@ -95,7 +101,8 @@ impl shuffle_server::Shuffle for Shuffle {
         &self,
         request: Request<ReadMapOutputsRequest>,
     ) -> Result<Response<Messages>, Status> {
-        Ok(Response::new(read_files(self.outputs.read(request.into_inner()))))
+        let messages = read_files(self.outputs.read(request.into_inner()));
+        Ok(Response::new(messages.take_until(self.availability.until_disk_stalls()).boxed()))
     }
 }
 

@@ -8,10 +8,11 @@ use std::fs::{self, Permissions};
 use std::io;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 
 use datafusion::error::{DataFusionError, Result};
 use futures::TryStreamExt;
+use parking_lot::Mutex;
 use tokio::io::AsyncWriteExt;
 use tokio::runtime::Handle;
 use tokio::sync::OnceCell;
@@ -96,7 +97,7 @@ impl Drop for Workspace {
 }
 
 fn cache_of(root: &Path, staging: &str) -> Arc<Cache> {
-    let mut caches = CACHES.lock().expect("no holder panics");
+    let mut caches = CACHES.lock();
     caches.retain(|_, cache| cache.strong_count() > 0);
     let known = caches.entry((root.to_owned(), staging.to_owned())).or_default();
     let cache = known.upgrade().unwrap_or_default();

@@ -6,10 +6,11 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use hyper_util::rt::TokioIo;
+use parking_lot::Mutex;
 use synod_access::{Boxed, Peers, Service, Stream};
 use synod_consensus::StoreId;
 use tokio::io::{AsyncRead, AsyncWrite, DuplexStream, ReadBuf};
@@ -152,7 +153,7 @@ impl Dialer {
     /// Returns the gRPC connection to the engine of a node. It is established on first use, and
     /// again whenever it breaks.
     pub(crate) fn connection(&self, to: StoreId) -> tonic::transport::Channel {
-        let mut connections = self.inner.connections.lock().expect("no holder panics");
+        let mut connections = self.inner.connections.lock();
         connections.entry(to).or_insert_with(|| self.connect(to)).clone()
     }
 

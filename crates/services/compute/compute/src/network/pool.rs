@@ -6,13 +6,14 @@
 //! Connections run on the engine's threads. Those of tasks may compute for longer than a ping waits.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use ballista_core::client::BallistaClient;
 use ballista_core::client_pool::{BallistaClientPool, PooledClient};
 use ballista_core::error::{BallistaError, Result};
 use ballista_core::extension::BallistaConfigGrpcEndpoint;
 use ballista_core::utils::GrpcClientConfig;
+use parking_lot::Mutex;
 use tokio::runtime::Handle;
 
 use crate::limits;
@@ -43,7 +44,7 @@ impl Connections {
         port: u16,
         endpoint: Option<Arc<BallistaConfigGrpcEndpoint>>,
     ) -> Result<BallistaClient> {
-        if let Some(client) = self.clients.lock().expect("no holder panics").get(host) {
+        if let Some(client) = self.clients.lock().get(host) {
             return Ok(client.clone());
         }
         let owned_host = host.to_owned();
@@ -64,7 +65,7 @@ impl Connections {
         let stopped =
             |error| BallistaError::GrpcConnectionError(format!("cannot connect: {error}"));
         let client = connecting.await.map_err(stopped)??;
-        self.clients.lock().expect("no holder panics").insert(host.to_owned(), client.clone());
+        self.clients.lock().insert(host.to_owned(), client.clone());
         Ok(client)
     }
 }

@@ -12,9 +12,10 @@ use std::fs::DirBuilder;
 use std::io;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use ballista_core::extension::EndpointOverrideFn;
+use parking_lot::Mutex;
 use synod_consensus::StoreId;
 use tokio::net::{UnixListener, UnixStream};
 use tokio::runtime::Handle;
@@ -93,7 +94,7 @@ impl Sockets {
 
     /// Returns the socket that leads to a node, and creates it on first use.
     fn listen(&self, store: StoreId) -> io::Result<PathBuf> {
-        let mut listening = self.listening.lock().expect("no holder panics");
+        let mut listening = self.listening.lock();
         if let Some(path) = listening.get(&store) {
             return Ok(path.clone());
         }

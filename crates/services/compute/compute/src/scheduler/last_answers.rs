@@ -1,9 +1,10 @@
 //! The last answer to each executor's poll, which is repeated if the poll is.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use ballista_core::serde::protobuf::PollWorkResult;
+use parking_lot::Mutex;
 
 /// By the id of the executor.
 #[derive(Default)]
@@ -16,12 +17,12 @@ type LastAnswer = tokio::sync::Mutex<Option<(u64, PollWorkResult)>>;
 
 impl LastAnswers {
     pub(crate) fn of(&self, executor: &str) -> Arc<LastAnswer> {
-        let mut executors = self.executors.lock().expect("no holder panics");
+        let mut executors = self.executors.lock();
         executors.entry(executor.to_owned()).or_default().clone()
     }
 
     /// Removes a lost executor, which will not poll again.
     pub(crate) fn forget(&self, executor: &str) {
-        self.executors.lock().expect("no holder panics").remove(executor);
+        self.executors.lock().remove(executor);
     }
 }

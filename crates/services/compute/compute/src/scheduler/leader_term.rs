@@ -7,8 +7,8 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 
 use ballista_core::error::{BallistaError, Result};
 use ballista_core::serde::protobuf::ExecutorStoppedParams;
@@ -18,6 +18,7 @@ use ballista_scheduler::metrics::NoopMetricsCollector;
 use ballista_scheduler::scheduler_server::{JobIdGenerator, SchedulerServer};
 use ballista_scheduler::state::execution_graph::RunningTaskInfo;
 use datafusion_proto::protobuf::{LogicalPlanNode, PhysicalPlanNode};
+use parking_lot::Mutex;
 use synod_consensus::StoreId;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::{Semaphore, watch};
@@ -229,14 +230,14 @@ impl LeaderTerm {
         }
         tasks.retain(|task| task.executor_id == executor);
         if !tasks.is_empty() {
-            let mut abandoned = self.abandoned.lock().expect("no holder panics");
+            let mut abandoned = self.abandoned.lock();
             abandoned.entry(executor.to_owned()).or_default().extend(tasks);
         }
     }
 
     /// Cancels the tasks that were given to others while an executor counted as lost. It must have polled since.
     pub(crate) async fn cancel_abandoned_tasks(&self, executor: &str) {
-        let tasks = self.abandoned.lock().expect("no holder panics").remove(executor);
+        let tasks = self.abandoned.lock().remove(executor);
         let Some(tasks) = tasks else { return };
         if let Err(error) = self.scheduler.state.executor_manager.cancel_running_tasks(tasks).await
         {

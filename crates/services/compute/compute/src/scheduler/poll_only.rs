@@ -15,8 +15,8 @@ use ballista_core::serde::protobuf::{
 use tonic::{Request, Response, Status};
 
 /// The metadata key of a poll's number. It names the version of the plans: a leader refuses polls without its own key, so it
-/// gives tasks only to executors that can decode them.
-pub(crate) const POLL_NUMBER_KEY: &str = "synod-poll-5";
+/// gives tasks only to executors that decode them, and compute the same values.
+pub(crate) const POLL_NUMBER_KEY: &str = "synod-poll-6";
 
 /// Handles polls, the only requests of executors to a scheduler.
 pub(crate) trait PollHandler: Send + Sync + 'static {

@@ -2,13 +2,14 @@
 //! alive.
 //!
 //! Every executor keeps one stream to the leader open. A message on it means that there may be
-//! work. Its end means that the executor, or the connection to it, is gone.
+//! work. Its end means that the executor, or the connection to it, is gone, or that its disk is stalled.
 
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use futures::{Stream, StreamExt};
+use synod_access::Availability;
 use synod_consensus::StoreId;
 use tokio::sync::{Notify, watch};
 use tokio_stream::wrappers::WatchStream;
@@ -84,6 +85,8 @@ pub(crate) struct WakeListener {
     pub(crate) leader: watch::Receiver<Option<StoreId>>,
     /// This executor's identity.
     pub(crate) executor: String,
+    /// The executor has no stream while its disk is stalled.
+    pub(crate) availability: Availability,
     /// Notifies the poll loop.
     pub(crate) poll_now: Arc<Notify>,
     /// Called with the name of a leader term when it differs from the previous one.
@@ -95,6 +98,7 @@ impl WakeListener {
     pub(crate) async fn run(mut self) {
         let mut leader_term = String::new();
         loop {
+            self.availability.until_disk_works().await;
             let Ok(leader) = self.leader.wait_for(Option::is_some).await.map(|leader| *leader)
             else {
                 // The node is stopping, and will stop this engine.
@@ -110,6 +114,7 @@ impl WakeListener {
                     }
                 }
                 _ = changed => {}
+                () = self.availability.until_disk_stalls() => {}
             }
             tokio::time::sleep(limits::WAKE_DELAY).await;
         }

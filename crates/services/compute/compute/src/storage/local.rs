@@ -66,7 +66,7 @@ pub(super) fn resolve(name: &str) -> Result<Listing, Error> {
         .into_iter()
         .flat_map(logs_in)
         .collect();
-    Ok(Listing { files: found.files, directory, logs })
+    Ok(Listing { files: found.files, directory, logs, revision: None })
 }
 
 fn logs_in(directory: &str) -> impl Iterator<Item = Log> {

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use synod_mvcc::Revision;
+
 use super::InputFile;
 
 /// What has written a log.
@@ -73,11 +75,24 @@ pub(super) fn directories(name: &str) -> impl Iterator<Item = &str> {
 }
 
 /// What a name stands for.
-#[derive(Default)]
+#[derive(Clone, Default, Debug)]
 pub(crate) struct Listing {
     pub(crate) files: Vec<InputFile>,
     /// The directory that the name is, with its slash.
     pub(crate) directory: Option<String>,
     /// The logs above and among the files. One file that is named exactly has none.
     pub(crate) logs: BTreeSet<Log>,
+    /// For stored files, a revision of their metadata whose changes the listing has.
+    pub(super) revision: Option<Revision>,
+}
+
+impl Listing {
+    /// Whether it has, or would have, files of the file or directory with this URL.
+    pub(super) fn overlaps(&self, url: &str) -> bool {
+        let prefix = format!("{url}/");
+        let is_nested =
+            |directory: &String| directory.starts_with(&prefix) || prefix.starts_with(directory);
+        self.directory.as_ref().is_some_and(is_nested)
+            || self.files.iter().any(|file| file.url == url || file.url.starts_with(&prefix))
+    }
 }

@@ -7,6 +7,11 @@
 //! - The rename requires that the output does not exist, that the user may write it, and that no file is missing. So it is safe
 //!   against a run of an earlier leader that still goes on, and against a cleanup.
 //! - An output names its job. A job that finds its own output is done.
+//!
+//! A job that may replace its output publishes it with `replacement.rs` instead.
+
+mod part_name;
+mod replacement;
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
@@ -18,6 +23,8 @@ use synod_files_server::{
     PutOptions, Refusal,
 };
 
+pub use self::part_name::{Layout, partition_columns};
+pub use self::replacement::{Extent, Overwrite};
 use super::Storage;
 use super::stored::{path_of, refused, url_of};
 use crate::error::Error;
@@ -69,6 +76,8 @@ struct Target {
     path: Path,
     kind: OutputKind,
     job: String,
+    /// Whether the output may exist.
+    replaces: bool,
 }
 
 impl Output {
@@ -92,8 +101,9 @@ impl Output {
     /// # Errors
     /// No output can have this URL, or no job this id.
     pub fn job_directory(url: &str, job: &str) -> Result<String, Error> {
-        let staging =
-            output_path(url).and_then(|path| staging_of(&path, job)).map_err(|it| it.about(url))?;
+        let staging = output_path(url)
+            .and_then(|path| staging_of(&path, path.last(), job))
+            .map_err(|it| it.about(url))?;
         Ok(url_of(staging.bucket(), &staging.prefix()))
     }
 
@@ -103,7 +113,15 @@ impl Output {
     /// The cluster cannot delete files now.
     pub async fn discard(storage: &Storage, url: &str, job: &str) -> Result<(), Error> {
         let target = Target::new(storage, url, OutputKind::Directory, job)?;
-        target.remove(&staging_of(&target.path, job)?).await
+        let of_creation = target.staging()?;
+        target.remove(&of_creation).await?;
+        let target = Target { replaces: true, ..target };
+        match target.staging() {
+            Ok(of_replacement) if of_replacement != of_creation => {
+                target.remove(&of_replacement).await
+            }
+            _ => Ok(()),
+        }
     }
 
     /// The summary of the job's output, if that is published. This checks no rights.
@@ -135,8 +153,8 @@ impl Output {
     /// # Errors
     /// The cluster cannot list files now.
     pub async fn staged_files(&self) -> Result<Vec<(String, u64)>, Error> {
-        let Target { files, node, path, job, .. } = &self.target;
-        let (mut request, mut found) = (first_page(&staging_of(path, job)?), Vec::new());
+        let Target { files, node, path, .. } = &self.target;
+        let (mut request, mut found) = (first_page(&self.target.staging()?), Vec::new());
         loop {
             let page = files.list(node, request.clone()).await?;
             for listed in page.results {
@@ -215,17 +233,35 @@ impl Output {
             .buffer_unordered(RENAMES_AT_ONCE_MAX)
             .try_for_each(async |_| Ok(()))
             .await?;
-        let as_node = Storage::new(node.clone(), Some(files.clone()));
-        let mut success =
-            as_node.create(&url_of(output.bucket(), &(output.prefix() + SUCCESS))).await?;
-        success.write(Bytes::from(summary.to_owned())).await?;
-        success.commit().await?;
+        self.stage_summary(&url_of(output.bucket(), &(output.prefix() + SUCCESS)), summary).await?;
         files.publish_directory(&storage.access, &output, count, path).await.map_err(of_staging)
     }
 
     async fn publish_file(&self, parts: Vec<(String, String)>, summary: &str) -> Result<(), Error> {
-        let Target { files, node, storage, path, .. } = &self.target;
-        let [(url, _)] = &parts[..] else {
+        let Target { files, storage, path, .. } = &self.target;
+        let staged = self.stage_summary_in_file(&parts, summary).await?;
+        files
+            .publish_file(&storage.access, &staged, &path.name().map_err(refused)?)
+            .await
+            .map_err(of_staging)
+    }
+
+    /// Writes the summary of a directory to a staged file.
+    async fn stage_summary(&self, url: &str, summary: &str) -> Result<(), Error> {
+        let as_node = Storage::new(self.target.node.clone(), Some(self.target.files.clone()));
+        let mut success = as_node.create(url).await?;
+        success.write(Bytes::from(summary.to_owned())).await?;
+        success.commit().await
+    }
+
+    /// Puts the summary into a header of the only part, and returns the name of that.
+    async fn stage_summary_in_file(
+        &self,
+        parts: &[(String, String)],
+        summary: &str,
+    ) -> Result<Name, Error> {
+        let Target { files, node, .. } = &self.target;
+        let [(url, _)] = parts else {
             return Err(Error::failed("a single file has one part"));
         };
         let staged = self.staged(url)?;
@@ -233,14 +269,12 @@ impl Output {
         let header = (SUMMARY_HEADER.to_owned(), Bytes::from(summary.replace('\n', ";")));
         let options = PutOptions { headers: vec![header], ..PutOptions::default() };
         files.replace_headers(node, &staged, blob, &options).await.map_err(of_staging)?;
-        files
-            .publish_file(&storage.access, &staged, &path.name().map_err(refused)?)
-            .await
-            .map_err(of_staging)
+        Ok(staged)
     }
 
     fn staged(&self, url: &str) -> Result<Name, Error> {
-        let of_job = Self::job_directory(&self.target.url, &self.target.job)?;
+        let staging = self.target.staging()?;
+        let of_job = url_of(staging.bucket(), &staging.prefix());
         assert!(url.starts_with(&of_job), "only staged files are published");
         path_of(url)?.name().map_err(refused)
     }
@@ -266,11 +300,20 @@ impl Target {
             path: output_path(url)?,
             kind,
             job: job.to_owned(),
+            replaces: false,
         })
     }
 
+    /// The directory of all runs. That of a partition lies within its table, where Spark would take a name with `=` for another
+    /// partition. Jobs that do not replace keep such a name, because the previous release runs them too.
+    fn staging(&self) -> Result<Path, Error> {
+        let name = self.path.last();
+        let name = if self.replaces { name.replace('=', "%3D") } else { name.to_owned() };
+        staging_of(&self.path, &name, &self.job)
+    }
+
     async fn begin(self) -> Result<Begun, Error> {
-        let staging = staging_of(&self.path, &self.job)?;
+        let staging = self.staging()?;
         let right = match self.kind {
             OutputKind::File => Action::PUT_OBJECT.on(&self.path.name().map_err(refused)?),
             OutputKind::Directory => {
@@ -278,10 +321,13 @@ impl Target {
             }
         };
         self.storage.require_right(right, &self.url, "write").await?;
-        if let Some(summary) = self.existing().await? {
-            let summary = summary.ok_or_else(exists)?;
-            self.remove_staging().await;
-            return Ok(Begun::Done(summary));
+        match self.existing().await? {
+            Some(Some(summary)) => {
+                self.remove_staging().await;
+                return Ok(Begun::Done(summary));
+            }
+            Some(None) if !self.replaces => return Err(exists()),
+            _ => {}
         }
         let created = self.files.create_bucket(&self.storage.access, self.path.bucket()).await;
         created.map_err(|error| {
@@ -298,8 +344,12 @@ impl Target {
         Ok(Begun::New(Box::new(output)))
     }
 
-    /// `None` if nothing has the output's name. Otherwise the summary, if the output is this job's.
+    /// `None` if nothing has the output's name. Otherwise the summary, if the output is this job's, or was before
+    /// another job replaced it again.
     async fn existing(&self) -> Result<Option<Option<String>>, Error> {
+        if let Some(summary) = self.files.summary_of_replacement(&self.path, &self.job).await? {
+            return Ok(Some(Some(summary)));
+        }
         let summary = match self.files.item(&self.node, &self.path).await? {
             None => return Ok(None),
             Some(Item::File(object)) => summary_in(&object),
@@ -392,12 +442,11 @@ fn output_path(url: &str) -> Result<Path, Error> {
     Ok(path)
 }
 
-fn staging_of(output: &Path, job: &str) -> Result<Path, Error> {
+fn staging_of(output: &Path, name: &str, job: &str) -> Result<Path, Error> {
     if job.is_empty() || !job.bytes().all(|it| it.is_ascii_alphanumeric() || b"-_".contains(&it)) {
         return Err(Error::invalid("the id of a job consists of letters, digits, - and _"));
     }
-    let name = output.last();
-    let parent = &output.key()[..output.key().len() - name.len()];
+    let parent = &output.key()[..output.key().len() - output.last().len()];
     Path::new(output.bucket(), format!("{parent}_{name}{STAGING_INFIX}{job}")).map_err(refused)
 }
 
@@ -408,7 +457,7 @@ fn summary_in(object: &Object) -> Option<String> {
 
 fn exists() -> Error {
     Error::invalid(
-        "the output exists already: delete it with `synod files rm --recursive`, or choose another name",
+        "the output exists already: delete it with `synod files rm --recursive`, or choose another name; a COPY replaces it with OPTIONS (overwrite true)",
     )
 }
 

@@ -2,6 +2,8 @@
 
 use glob::{MatchOptions, Pattern};
 
+use synod_files_rules::staging::STAGING_INFIX;
+
 use crate::error::Error;
 use crate::limits::PATTERN_ALTERNATIVES_MAX;
 
@@ -15,7 +17,9 @@ const OPTIONS: MatchOptions = MatchOptions {
 /// Whether directories and globs skip a component of a name. Markers and unfinished output have such names; `_id=1` is a
 /// partition.
 pub(super) fn is_hidden(component: &str) -> bool {
-    component.starts_with('.') || component.starts_with('_') && !component.contains('=')
+    // The staging directory of a partition has its `=`.
+    let is_partition = component.contains('=') && !component.contains(STAGING_INFIX);
+    component.starts_with('.') || component.starts_with('_') && !is_partition
 }
 
 /// Returns the part of a glob before its first special character; `None` if it has none.

@@ -5,7 +5,9 @@ use std::ops::Range;
 use futures::{StreamExt, TryFutureExt, TryStreamExt, stream};
 use synod_files_rules::Action;
 use synod_files_server::limits::PAGE_RESULTS_MAX;
-use synod_files_server::{Download, ListRequest, Listed, Name, Object, Path, ReadGrant, Refusal};
+use synod_files_server::{
+    Download, ListRequest, Listed, Name, Object, Path, ReadGrant, Refusal, Snapshot,
+};
 
 use super::input::{self, InputFile};
 use super::logs::{self, Listing, Log};
@@ -61,17 +63,26 @@ async fn input_files(
     Ok(objects.iter().zip(grants).map(input_file).collect())
 }
 
-pub(super) async fn resolve(storage: &Storage, url: &str) -> Result<Listing, Error> {
+pub(super) async fn resolve(
+    storage: &Storage,
+    url: &str,
+    snapshot: &Snapshot,
+) -> Result<Listing, Error> {
+    let listing = find(storage, url, snapshot).await?;
+    Ok(Listing { revision: snapshot.revision(), ..listing })
+}
+
+async fn find(storage: &Storage, url: &str, snapshot: &Snapshot) -> Result<Listing, Error> {
     let path = path_of(url)?;
-    if let Some(file) = find_file(storage, &path).await? {
+    if let Some(file) = find_file(storage, &path, snapshot).await? {
         return Ok(Listing { files: vec![file], ..Listing::default() });
     }
     let directory = Selection::directory(path.key());
-    let listing = select(storage, url, path.bucket(), &directory).await?;
+    let listing = select(storage, url, path.bucket(), &directory, snapshot).await?;
     if listing.files.is_empty()
         && let Some(glob) = Selection::glob(path.key())?
     {
-        return select(storage, url, path.bucket(), &glob).await;
+        return select(storage, url, path.bucket(), &glob, snapshot).await;
     }
     Ok(Listing { directory: Some(url_of(path.bucket(), &directory.prefix)), ..listing })
 }
@@ -114,7 +125,11 @@ pub(super) async fn logs_above(
 }
 
 /// The file with exactly this name, if the caller may read it. A right to `a/` does not cover a file `a`.
-async fn find_file(storage: &Storage, path: &Path) -> Result<Option<InputFile>, Error> {
+async fn find_file(
+    storage: &Storage,
+    path: &Path,
+    snapshot: &Snapshot,
+) -> Result<Option<InputFile>, Error> {
     if path.key().is_empty() || path.key().ends_with('/') {
         return Ok(None);
     }
@@ -137,9 +152,8 @@ async fn find_file(storage: &Storage, path: &Path) -> Result<Option<InputFile>, 
             return Ok(None);
         }
     }
-    let object = match files.open(&storage.access, name.clone()).await {
-        Err(synod_files_server::Error::Refused(Refusal::NoSuchKey)) => return Ok(None),
-        open => open?.object().clone(),
+    let Some(object) = files.list_one(&storage.access, &name, snapshot).await? else {
+        return Ok(None);
     };
     storage.require_right(right, &url_of(path.bucket(), path.key()), "read").await?;
     Ok(input_files(storage, &[(name, object)]).await?.pop())
@@ -150,22 +164,22 @@ async fn select(
     url: &str,
     bucket: &str,
     selection: &Selection,
+    snapshot: &Snapshot,
 ) -> Result<Listing, Error> {
     storage
         .require_right(Action::LIST_BUCKET.below(bucket, &selection.prefix), url, "read")
         .await?;
     let mut listing = Listing::default();
-    let mut request = ListRequest {
+    let request = ListRequest {
         bucket: bucket.to_owned(),
         prefix: selection.prefix.clone(),
         results_max: PAGE_RESULTS_MAX,
         ..ListRequest::default()
     };
-    loop {
-        let page = storage.files()?.list(&storage.access, request.clone()).await?;
+    let mut pages = storage.files()?.list_pages(&storage.access, request, snapshot).await?;
+    while let Some(page) = pages.next().await? {
         let mut selected = Vec::new();
-        for listed in page.results {
-            listed.name().clone_into(&mut request.after);
+        for listed in page {
             let Listed::Key(key, object) = listed else { continue };
             listing.logs.extend(Log::with_file(&url_of(bucket, &key)));
             if selection.contains(&key) {
@@ -175,10 +189,8 @@ async fn select(
         for file in input_files(storage, &selected).await? {
             input::push(&mut listing.files, file)?;
         }
-        if !page.is_truncated {
-            return Ok(listing);
-        }
     }
+    Ok(listing)
 }
 
 pub(super) fn read(storage: Storage, file: InputFile, range: Range<u64>) -> ByteStream {

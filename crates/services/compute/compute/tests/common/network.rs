@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use synod_access::{InboundStream, Opening, Peers, Service, Stream};
 use synod_consensus::StoreId;
 use tokio::net::{TcpListener, TcpStream};
@@ -67,28 +68,28 @@ impl Network {
                 }
             }
         });
-        self.nodes.lock().unwrap().insert(store, Server { address, accepting });
+        self.nodes.lock().insert(store, Server { address, accepting });
         let incoming = Arc::new(Mutex::new(Some(incoming)));
         Node { store, network: self.clone(), incoming }
     }
 
     /// From now on no stream can be opened to this node.
     pub fn remove(&self, store: StoreId) {
-        if let Some(server) = self.nodes.lock().unwrap().remove(&store) {
+        if let Some(server) = self.nodes.lock().remove(&store) {
             server.accepting.abort();
         }
     }
 
     /// Breaks every connection there is now. New ones can be opened.
     pub fn cut_all(&self) -> usize {
-        let links = std::mem::take(&mut *self.links.lock().unwrap());
+        let links = std::mem::take(&mut *self.links.lock());
         links.iter().for_each(AbortHandle::abort);
         links.len()
     }
 
     async fn open(self: Arc<Self>, to: StoreId) -> io::Result<Stream> {
         let gone = || io::Error::new(io::ErrorKind::ConnectionRefused, "no such node");
-        let address = self.nodes.lock().unwrap().get(&to).ok_or_else(gone)?.address;
+        let address = self.nodes.lock().get(&to).ok_or_else(gone)?.address;
         let mut far = TcpStream::connect(address).await?;
         far.set_nodelay(true)?;
         let listener = TcpListener::bind("127.0.0.1:0").await?;
@@ -99,7 +100,7 @@ impl Network {
         let link = self.runtime.spawn(async move {
             let _ended = tokio::io::copy_bidirectional(&mut middle, &mut far).await;
         });
-        self.links.lock().unwrap().push(link.abort_handle());
+        self.links.lock().push(link.abort_handle());
         Ok(near?.into())
     }
 }
@@ -126,6 +127,6 @@ impl Peers for Node {
     }
 
     fn take_streams(&self, _service: Service) -> Incoming {
-        self.incoming.lock().unwrap().take().expect("an engine takes its streams once")
+        self.incoming.lock().take().expect("an engine takes its streams once")
     }
 }

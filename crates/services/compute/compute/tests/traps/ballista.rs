@@ -3,8 +3,8 @@
 //! The executors share one directory, so all shuffle data is local to each of them.
 
 use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use ballista_core::extension::SessionConfigExt;
@@ -33,6 +33,7 @@ use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::prelude::{SessionConfig, SessionContext};
 use datafusion_proto::protobuf::{LogicalPlanNode, PhysicalPlanNode};
+use parking_lot::Mutex;
 use tempfile::TempDir;
 use tokio::sync::{Notify, watch};
 use tokio::task::{AbortHandle, JoinSet};
@@ -114,7 +115,7 @@ impl Ballista {
     }
 
     pub(crate) fn lose_next(&self, loss: Loss) {
-        *self.link.lose.lock().unwrap() = Some(loss);
+        *self.link.lose.lock() = Some(loss);
     }
 
     /// Waits for the loss; says which executor's poll it was.
@@ -228,7 +229,7 @@ impl PollHandler for Arc<Link> {
 
 impl Link {
     fn loses(&self, loss: Loss, executor: &str) -> bool {
-        let mut lose = self.lose.lock().unwrap();
+        let mut lose = self.lose.lock();
         if *lose != Some(loss) {
             return false;
         }

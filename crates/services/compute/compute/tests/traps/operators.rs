@@ -6,7 +6,7 @@ use std::fmt;
 use std::io;
 use std::ops::Range;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, LazyLock, Mutex};
+use std::sync::{Arc, LazyLock};
 
 use ballista_core::serde::BallistaPhysicalExtensionCodec;
 use datafusion::arrow::array::{Int64Array, RecordBatch};
@@ -27,6 +27,7 @@ use datafusion::physical_plan::{
 };
 use datafusion_proto::physical_plan::{PhysicalExtensionCodec, PhysicalProtoConverterExtension};
 use futures::TryStreamExt;
+use parking_lot::Mutex;
 
 use crate::barrier::Barrier;
 
@@ -128,7 +129,7 @@ impl Failing {
     fn injected(failures: Range<usize>, kind: Kind, barrier: Barrier) -> Self {
         let injected =
             Arc::new(InjectedFailures { failures, kind, runs: AtomicUsize::new(0), barrier });
-        let mut all = ALL.lock().unwrap();
+        let mut all = ALL.lock();
         let failing = Self { id: all.len(), injected };
         all.insert(failing.id, failing.clone());
         failing
@@ -253,7 +254,7 @@ impl PhysicalExtensionCodec for TestCodec {
             return self.0.try_decode(bytes, inputs, context, converter);
         };
         let (id, partitions) = (usize::from(own[0]), usize::from(own[1]));
-        let failing = ALL.lock().unwrap()[&id].clone();
+        let failing = ALL.lock()[&id].clone();
         let input = inputs.first().cloned();
         let partitions = input
             .as_ref()
