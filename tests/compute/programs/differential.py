@@ -1,36 +1,48 @@
-"""Compares Synod with DuckDB and PostgreSQL on random tables and queries. Each query runs in one task and in stages.
+"""Compares Synod with PostgreSQL on the random tables and queries of one seed. `tests/compute/search.py` runs it.
 
     write SEED DIRECTORY
         writes the tables
-    compare SEED COUNT SYNOD_URL POSTGRES_URL [--generator NAME]... [--only NUMBER]...
-        draws queries until the judges have decided COUNT, and prints those that Synod answers wrongly, each with its
-        number. `--only` repeats those.
+    compare SEED COUNT SYNOD_URL POSTGRES_URL SQL_COMMAND COUNTS_FILE [--generator NAME]... [--only NUMBER]...
+        draws queries until COUNT are judged, and prints those that Synod answers wrongly, each with its number.
+        SQL_COMMAND is `synod sql` with its options. The file gets the number of queries with each verdict.
 """
 
 import argparse
 import collections
+import dataclasses
 import itertools
+import json
 import pathlib
 import random
-import re
-import sys
+import shlex
+import subprocess
+import traceback
 from collections.abc import Callable
-from typing import Any
 
-import psycopg
-
-from tests.compute.programs import random_functions, random_queries, random_selects, random_tables
+from tests.compute.programs import (
+    random_functions,
+    random_queries,
+    random_selects,
+    random_statements,
+    random_tables,
+    verdicts,
+)
+from tests.compute.programs.answers import Answer, Failure, ask, connect
 from tests.compute.programs.drawn import Query
-from tests.compute.programs.judges import Judges, Rows, Undecided, connect, difference, rows_of
+from tests.compute.programs.judges import Judges
+from tests.compute.programs.table_names import of_seed
 
-GENERATORS: dict[str, Callable[[random.Random], Query]] = {
-    "expressions": random_queries.query,
-    "functions": random_functions.query,
-    "selects": random_selects.query,
+# Each with its share of the queries.
+GENERATORS: dict[str, tuple[Callable[[random.Random], Query], int]] = {
+    "expressions": (random_queries.query, 5),
+    "functions": (random_functions.query, 5),
+    "selects": (random_selects.query, 3),
+    "json": (random_statements.about_json, 3),
+    "structs": (random_statements.about_structs, 1),
+    "statements": (random_statements.about_clauses, 3),
 }
-# The errors that docs/reference/sql.md lists: a result does not fit its type, or a construct is not supported.
-REFUSALS = ("22003", "22008", "0A000")
-REFUSED_SHARE_MAX = 0.05
+IN_ONE_TASK, IN_STAGES, AS_A_VIEW = "in one task", "in stages", "as a view"
+WAYS = [IN_ONE_TASK, IN_ONE_TASK, IN_STAGES, AS_A_VIEW]
 # A change of the zone takes as long as a small query.
 QUERIES_PER_ZONE = 50
 # By default, each of the tables fits into one batch, which would hide what goes wrong between two.
@@ -43,73 +55,96 @@ AS_LARGE_TABLES = ("datafusion.optimizer.hash_join_single_partition_threshold",
 HANG_SECONDS = 120
 
 
-class Comparison:
-    """Asks Synod in both ways, and counts the outcomes."""
+class Synod:
+    """Answers a query in each of the `WAYS`."""
 
-    def __init__(self, synod_url: str, seed: int, shows_refusals: bool) -> None:
-        self.ways = {"in one task": connect(synod_url), "in stages": connect(synod_url)}
-        for connection in self.ways.values():
-            connection.execute(f"SET statement_timeout = '{HANG_SECONDS}s'")
-        batch_rows = BATCH_ROWS[seed % len(BATCH_ROWS)]
-        self.ways["in one task"].execute(f"SET datafusion.execution.batch_size = {batch_rows}")
-        self.ways["in stages"].execute("SET datafusion.execution.target_partitions = 3")
+    def __init__(self, url: str, sql_command: list[str], seed: int) -> None:
+        self.one_task, self.stages = connect(url), connect(url)
+        self.sql_command = sql_command
+        self.view = f"query_{seed}"
+        self.set("statement_timeout", f"{HANG_SECONDS}s")
+        self.one_task.execute(f"SET datafusion.execution.batch_size = {BATCH_ROWS[seed % len(BATCH_ROWS)]}")
+        self.stages.execute("SET datafusion.execution.target_partitions = 3")
         for name in AS_LARGE_TABLES if seed % 3 == 0 else ():
-            self.ways["in stages"].execute(f"SET {name} = 0")
-        self.shows_refusals = shows_refusals
-        self.outcomes = collections.Counter[str]()
+            self.stages.execute(f"SET {name} = 0")
 
-    def check(self, number: int, query: Query, zone: str, expected: Rows) -> None:
-        verdicts = {way: verdict(connection, query, zone, expected) for way, connection in self.ways.items()}
-        faults = [f"{way}: {detail}" for way, (outcome, detail) in verdicts.items() if outcome == "wrong"]
-        refusals = [detail for outcome, detail in verdicts.values() if outcome == "refused"]
-        if faults:
-            self.outcomes["wrong"] += 1
-        elif refusals:
-            self.outcomes[re.sub(r"-?\d+", "N", refusals[0])[:90]] += 1
-        else:
-            self.outcomes["equal"] += 1
-        if faults or refusals and self.shows_refusals:
-            heading = f"{number}: {query.text}", f"zone {zone}, parameters {query.parameters}"
-            print(*heading, *(faults or refusals), sep="\n    ", flush=True)
+    def set(self, name: str, value: str) -> None:
+        for connection in (self.one_task, self.stages):
+            connection.execute(f"SET {name} = '{value}'")
 
+    def answer(self, query: Query, way: str = IN_ONE_TASK) -> Answer:
+        if way == AS_A_VIEW:
+            return self.answer_as_view(query)
+        return ask(self.stages if way == IN_STAGES else self.one_task, query.text, query.parameters)
 
-def verdict(connection: Any, query: Query, zone: str, expected: Rows) -> tuple[str, str]:
-    """"equal", "refused" or "wrong", and the details."""
-    if connection.info.parameter_status("TimeZone") != zone:
-        connection.execute(f"SET TimeZone = '{zone}'")
-    try:
-        wrong = difference(rows_of(connection, query.text.replace("wide(", "("), query), expected)
-    except psycopg.Error as error:
-        if error.sqlstate in REFUSALS and "internal" not in str(error).lower():
-            return "refused", str(error)
-        return "wrong", f"{error.sqlstate} {str(error)[:300]}"
-    return ("wrong", wrong) if wrong else ("equal", "")
+    def answer_as_view(self, query: Query) -> Answer:
+        """`synod sql` stores the view, and a client of PostgreSQL reads it."""
+        definition = f"CREATE OR REPLACE VIEW {self.view} AS {query.text}"
+        ended = subprocess.run([*self.sql_command, definition], stdin=subprocess.DEVNULL, capture_output=True,
+                               text=True, timeout=HANG_SECONDS)
+        if ended.returncode == 0:
+            return ask(self.one_task, f"SELECT * FROM {self.view}")
+        # The command shows no SQLSTATE. If the query is at fault, it has one.
+        direct = self.answer(query)
+        return direct if isinstance(direct, Failure) else Failure("of the view", ended.stderr.strip())
 
 
-def compare(options: argparse.Namespace) -> bool:
-    """Returns whether no answer is wrong, and few queries are refused."""
-    judges = Judges(options.seed, options.postgres_url, random_selects.views(options.seed))
-    comparison = Comparison(options.synod_url, options.seed, options.show_refusals)
-    generators = list(GENERATORS)
-    undecided = collections.Counter[str]()
-    for number in options.only or itertools.count():
-        generator = generators[number % len(generators)]
-        if options.generator and generator not in options.generator:
-            continue
-        if comparison.outcomes.total() == options.count:
-            break
-        chance = random.Random(f"{options.seed} {number}")
-        query = GENERATORS[generator](chance)
-        zone = random_queries.ZONES[(options.seed + number // QUERIES_PER_ZONE) % len(random_queries.ZONES)]
-        try:
-            expected = judges.answer(query, zone)
-        except Undecided as reason:
-            undecided[str(reason)] += 1
-            continue
-        comparison.check(number, query, zone, expected)
-    outcomes = comparison.outcomes
-    print(f"seed {options.seed}: {outcomes.most_common()}; undecided: {undecided.most_common()}")
-    return outcomes["wrong"] == 0 and outcomes["equal"] >= outcomes.total() * (1 - REFUSED_SHARE_MAX)
+class Comparison:
+    """Judges the queries of a seed, and counts the verdicts."""
+
+    def __init__(self, options: argparse.Namespace) -> None:
+        self.options = options
+        self.seed: int = options.seed
+        self.synod = Synod(options.synod_url, shlex.split(options.sql_command), self.seed)
+        self.judges = Judges(self.seed, options.postgres_url, random_selects.views(self.seed))
+        self.examiner = verdicts.Examiner(self.judges, self.synod.answer)
+        self.zone = ""
+        self.judged = 0
+        self.counts: dict[str, collections.Counter[str]] = collections.defaultdict(collections.Counter)
+
+    def run(self) -> None:
+        turns = [name for name, (_, share) in GENERATORS.items() for _ in range(share)]
+        for number in self.options.only or itertools.count():
+            if self.judged >= self.options.count:
+                return
+            generator = turns[number % len(turns)]
+            if generator not in (self.options.generator or GENERATORS):
+                continue
+            try:
+                self.check(number, GENERATORS[generator][0])
+            except Exception:
+                self.counts[verdicts.WRONG]["no verdict, and the seed ends"] += 1
+                print(f"seed {self.seed}, query {number}: {traceback.format_exc()}", flush=True)
+                return
+
+    def check(self, number: int, generate: Callable[[random.Random], Query]) -> None:
+        chance = random.Random(f"{self.seed} {number}")
+        query = generate(chance)
+        equivalent = query.equivalent and of_seed(query.equivalent, self.seed)
+        query = dataclasses.replace(query, text=of_seed(query.text, self.seed), equivalent=equivalent)
+        self.set_zone(random_queries.ZONES[(self.seed + number // QUERIES_PER_ZONE) % len(random_queries.ZONES)])
+        expected = self.judges.answer(query)
+        if isinstance(expected, Failure) and not expected.is_about_data():
+            self.record(number, query, "for the judge", verdicts.undecided(expected))
+            return
+        # A view has no parameters.
+        ways = [way for way in WAYS if way != AS_A_VIEW or not query.parameters]
+        for way in dict.fromkeys(ways) if self.options.only else [chance.choice(ways)]:
+            self.record(number, query, way, self.examiner.verdict(query, self.synod.answer(query, way), expected))
+        self.judged += 1
+
+    def set_zone(self, zone: str) -> None:
+        if zone != self.zone:
+            self.synod.set("TimeZone", zone)
+            self.judges.set_zone(zone)
+            self.zone = zone
+
+    def record(self, number: int, query: Query, way: str, verdict: verdicts.Verdict) -> None:
+        self.counts[verdict.outcome][verdict.reason] += 1
+        if verdict.outcome == verdicts.WRONG or verdict.outcome in self.options.show or self.options.only:
+            lines = [f"seed {self.seed}, query {number}, {way}, in {self.zone}: {verdict.outcome}: {verdict.reason}",
+                     query.text, query.parameters and f"parameters {query.parameters}", verdict.detail]
+            print("\n    ".join(line for line in lines if line) + "\n", end="", flush=True)
 
 
 def main() -> None:
@@ -123,14 +158,18 @@ def main() -> None:
     comparing.add_argument("count", type=int)
     comparing.add_argument("synod_url")
     comparing.add_argument("postgres_url")
+    comparing.add_argument("sql_command")
+    comparing.add_argument("counts_file", type=pathlib.Path)
     comparing.add_argument("--generator", action="append", choices=GENERATORS)
     comparing.add_argument("--only", action="append", type=int)
-    comparing.add_argument("--show-refusals", action="store_true")
+    comparing.add_argument("--show", action="append", default=[])
     options = parser.parse_args()
     if options.command == "write":
         random_tables.write(options.seed, options.directory)
-    elif not compare(options):
-        sys.exit(1)
+        return
+    comparison = Comparison(options)
+    comparison.run()
+    options.counts_file.write_text(json.dumps(comparison.counts))
 
 
 if __name__ == "__main__":

@@ -2,21 +2,22 @@
 
 import dataclasses
 
-# In place of a judge's text: the judge gets the text that Synod gets.
-SAME = ""
-
-# A call, or Synod's call and one that means the same for a judge.
+# SQL that Synod and PostgreSQL share, or SQL that PostgreSQL lacks and SQL that means the same for the judge.
 Template = str | tuple[str, str]
 
 
 @dataclasses.dataclass(frozen=True)
 class Query:
-    """`postgres` and `duckdb` are the texts for the judges. None means that a judge must not be asked."""
-
     text: str
-    postgres: str | None = SAME
-    duckdb: str | None = SAME
+    # The text for the judge, if PostgreSQL lacks a function or the syntax of `text`.
+    equivalent: str | None = None
+    is_for_duckdb: bool = False
     # The values of $1, $2, ... A text is sent without a type.
     parameters: tuple[str | int, ...] = ()
     # Whether the order of the rows is part of the answer.
     is_ordered: bool = False
+
+
+def texts_of(template: Template) -> tuple[str, str]:
+    """For Synod, and for the judge."""
+    return (template, template) if isinstance(template, str) else template

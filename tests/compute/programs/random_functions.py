@@ -1,15 +1,15 @@
-"""Draws queries that call the functions of the engine. They avoid the differences in docs/reference/sql-functions.md.
+"""Draws queries that call the functions of the engine.
 
-A template is a call, or a pair of Synod's call and one that means the same for the judge. `<k>` is one of
-`ARGUMENTS["k"]`, or what `random_queries.py` makes of that name. Within a template, it is the same wherever it stands,
-and `<k2>` is another one. Only one judge is asked, so that a disagreement of the two hides no wrong answer.
+A template is a call, which Synod and PostgreSQL get alike. Only if PostgreSQL lacks the function is it a pair of
+Synod's call and one that means the same for the judge. `<k>` is one of `ARGUMENTS["k"]`, or what `random_queries.py`
+makes of that name. Within a template, it is the same wherever it stands, and `<k2>` is another one.
 """
 
 import random
 import re
 
 from tests.compute.programs import aggregate_templates, scalar_templates
-from tests.compute.programs.drawn import Query, Template
+from tests.compute.programs.drawn import Query, texts_of
 from tests.compute.programs.random_queries import filled
 
 DOCUMENTS = ("""'{"a": 1, "b": "x", "c": [1, "y", null, 2.5], "d": {"e": true}}'""", """'{"b": "é\\n", "a": -4}'""",
@@ -25,13 +25,19 @@ ARGUMENTS = {
     "fraction": ["0", "0.25", "0.3333333", "0.5", "0.9", "1"], "offset": ["0", "1", "2", "-1", "40", "NULL"],
     "ascii": ["CASE a.g WHEN 0 THEN 'a,b,,c' WHEN 1 THEN 'abcABC ab' WHEN 2 THEN 'x_y-1a%' WHEN 3 THEN 'a\\b' END",
               "a.tag", "'ab 12'"],
-    "string": ["<text>", "<text>", "<ascii>"], "part": ["'a'", "'ab'", "','", "''", "' '", "'é'", "a.word", "a.tag"],
+    "prose": ["'élan ÉCOLE-straße o''neil'", "('a' || chr(10) || 'b ab')", "(a.word || '1x ǆ')"],
+    "string": ["<text>", "<text>", "<text>", "<ascii>", "<ascii>", "<prose>"],
+    "part": ["'a'", "'ab'", "','", "''", "' '", "'é'", "a.word", "a.tag"],
     "bytes": ["CAST(a.s AS BYTEA)", "decode('00ff', 'hex')"],
     "like": ["'%'", "'_'", "'a%'", "'%b%'", "'%\\%'", "'%\\\\%'", "'%\\_%'", "a.word || '%'"],
     "escaped": ["'%#%'", "'%#_%'", "'a\\b'", "'%' || a.word || '#%'"],
     "solid": ["'a'", "'[ab]+'", "'\\d+'", "'\\\\'", "'(a)(b)?'", "'(x)|(a)'", "'_'", "'%'", "a.word"],
-    "regex": ["<solid>", "<solid>", "''", "'.*'", "'^a$'", "'^(a|12)$'", "'^(.)(.*)$'", "'b|^$'", "('.' || '*')"],
-    "flags": ["'i'", "CASE WHEN a.b THEN 'i' END"], "replacement": ["'x'", "''", "'<\\&>'", "'\\\\'", "a.word"],
+    "regex": ["<solid>", "<solid>", "''", "'.*'", "'^a$'", "'^(a|12)$'", "'^(.)(.*)$'", "'b|^$'", "('.' || '*')",
+              "'a|ab'", "'a.b'", "'\\yab\\y'", "'\\bab'", "'a*'", "'\\w+'", "'[[:alpha:]]+'", "'a+?'"],
+    "flags": ["'i'", "CASE WHEN a.b THEN 'i' END"],
+    "replacement": ["'x'", "''", "'<\\&>'", "'\\\\'", "'\\1'", "'$1'", "'$$'", "a.word"],
+    "picture": ["'999'", "'990.99'", "'FM999990.00'", "'9,999,999.99'", "'FM9G999G990D00'", "'0000'", "'S9990.9'",
+                "'FM990.0%'", "'FM$999,990.00'", "'9999.99MI'", "'FM999.999'", "'999PR'"],
     "moment": ["<ts>", "<tz>"], "month": ["(a.id % 12 + 1)", "2"],
     "calendar": ["year", "quarter", "month", "week", "day", "dow", "isodow", "doy", "isoyear"],
     "clock": ["hour", "minute", "second", "milliseconds", "microseconds"], "field": ["<calendar>", "<clock>", "epoch"],
@@ -41,6 +47,7 @@ ARGUMENTS = {
     "array": ["(ARRAY[<element>, <element2>, <element3>])",
               "(CASE WHEN a.b THEN ARRAY[a.g, <element>, a.g] WHEN NOT a.b THEN CAST(ARRAY[] AS INT[]) END)",
               "(CASE WHEN a.g > 1 THEN ARRAY[<element>] ELSE ARRAY[a.n, a.g] END)"],
+    "index": ["<natural>", "<k>"],
     "vector": ["ARRAY[a.id + 0.5, 2.0]", "ARRAY[1.0, a.id * 0.25]"], "map": ["map(ARRAY['x', 'y'], ARRAY[a.g, a.n])"],
     "json": [f"(CASE a.g {' '.join(f'WHEN {g} THEN {text}' for g, text in enumerate(DOCUMENTS))} END)"],
     "key": ["'a'", "'b'", "'c'", "'z'", "a.word"], "position": ["0", "1", "2", "9"],
@@ -52,7 +59,7 @@ IN_AGGREGATE = {"clauses": ["<filter>"], "strict": ["<filter>"],
                 "sorted": ["ORDER BY a.id <sense>", "ORDER BY a.<column> <direction>, a.id"]}
 IN_WINDOW = {
     "clauses": ["<filter> <peers>", "<filter> <ordered>"], "strict": ["<filter> <ordered>"], "sorted": [""],
-    "distinct": [""], "partition": ["", "PARTITION BY a.g", "PARTITION BY a.b, a.id / 16"],
+    "distinct": [""], "partition": ["", "PARTITION BY a.g", "PARTITION BY a.b, a.id % 3"],
     "peers": ["OVER (<partition>)", "OVER (<partition> ORDER BY <sortable> <direction>)",
               "OVER (<partition> ORDER BY <sortable> <direction> GROUPS <bounds>)",
               "OVER (<partition> ORDER BY <finite> <direction> RANGE <bounds>)"],
@@ -72,8 +79,8 @@ OF_GROUPS = [
     "SELECT {0} AS v, {1} AS w FROM {table} a", "SELECT {0} AS v, {1} AS w FROM {table} a WHERE a.id + 1 = 0",
     *["SELECT a.g, {0} AS v, {1} AS w FROM {table} a GROUP BY a.g"] * 2,
     "SELECT a.b, {0} AS v FROM {table} a GROUP BY 1",
-    "SELECT a.id / 3 AS k, {0} AS v, {1} AS w FROM {table} a GROUP BY 1",
-    "SELECT grouping(a.word, a.ms) AS k, a.word, a.ms, {0} AS v FROM {table} a GROUP BY ROLLUP (a.word, a.ms)",
+    "SELECT a.id % 12 AS k, {0} AS v, {1} AS w FROM {table} a GROUP BY 1",
+    "SELECT grouping(a.word, a.n) AS k, a.word, a.n, {0} AS v FROM {table} a GROUP BY ROLLUP (a.word, a.n)",
 ]
 # How often a kind of query is drawn, its judge, its calls, its forms, and its further arguments.
 KINDS = [
@@ -92,12 +99,13 @@ ALIASES = {
     "array_to_string": ["array_join", "list_join"], "arrays_zip": ["list_zip"], "avg": ["mean"], "btrim": ["trim"],
     "character_length": ["char_length", "length"], "covar_samp": ["covar"], "date_part": ["datepart"],
     "date_trunc": ["datetrunc"], "empty": ["array_empty", "list_empty"], "inner_product": ["dot_product"],
-    "json_from_scalar": ["scalar_to_json"], "json_length": ["json_len"], "json_object_keys": ["json_keys"],
+    "json_length": ["json_len"],
     "make_array": ["make_list"], "map_extract": ["element_at"], "nvl": ["ifnull"], "power": ["pow"],
     "stddev": ["stddev_samp"], "string_to_array": ["string_to_list"], "strpos": ["instr"], "struct": ["row"],
     "substr_index": ["substring_index"], "to_char": ["date_format"], "var_pop": ["var_population"],
     "var_samp": ["var", "var_sample"],
 }
+RENAMED_SHARE = 0.3
 CALL = re.compile(r"\b(\w+)\(")
 
 
@@ -105,11 +113,6 @@ def names_of(function: str) -> list[str]:
     has_twin = function.startswith("array_") and function not in ("array_agg", "array_min")
     twins = [function.replace("array_", "list_")] if has_twin else []
     return [function, *twins, *ALIASES.get(function, [])]
-
-
-def texts_of(template: Template) -> tuple[str, str]:
-    """For Synod, and for the judge."""
-    return (template, template) if isinstance(template, str) else template
 
 
 def judged_functions() -> set[str]:
@@ -141,12 +144,11 @@ def query(chance: random.Random) -> Query:
     own_calls, judged_calls = [], []
     for template in chance.choices(templates, k=2):
         own, judged = texts_of(template)
-        own = CALL.sub(lambda call: chance.choice(names_of(call[1])) + "(", own)
+        if chance.random() < RENAMED_SHARE:
+            own = CALL.sub(lambda call: chance.choice(names_of(call[1])) + "(", own)
         own, judged = expand(chance, (own, judged), ARGUMENTS | arguments)
         own_calls.append(own)
         judged_calls.append(judged)
     form, table = chance.choice(forms), chance.choice("tu")
     text, judged = (form.format(*calls, table=table) for calls in (own_calls, judged_calls))
-    if judge == "postgres":
-        return Query(text, postgres=judged, duckdb=None)
-    return Query(text, postgres=None, duckdb=judged)
+    return Query(text, equivalent=None if judged == text else judged, is_for_duckdb=judge == "duckdb")

@@ -10,7 +10,8 @@ import re
 from collections.abc import Callable
 from typing import TypeVar
 
-from tests.compute.programs.drawn import SAME, Query
+from tests.compute.programs.drawn import Query
+from tests.compute.programs.table_names import of_seed
 
 T = TypeVar("T")
 
@@ -68,9 +69,7 @@ def query(chance: random.Random) -> Query:
     grammar = Grammar(chance, budget=chance.choice([1, 2, 2, 3, 3, 4]))
     select = grammar.select_statement(Scope(), grammar.columns())
     text, parameters = renumbered(select.text, grammar.parameters)
-    # DuckDB takes count(t.*) for count(*).
-    duckdb = None if ".*)" in text else SAME
-    return Query(text, parameters=parameters, is_ordered=select.is_ordered, duckdb=duckdb)
+    return Query(text, parameters=parameters, is_ordered=select.is_ordered)
 
 
 def renumbered(text: str, drawn: list[str | int]) -> tuple[str, tuple[str | int, ...]]:
@@ -93,7 +92,7 @@ def views(seed: int) -> dict[str, str]:
         f"SELECT id, g, n, word FROM {other} ORDER BY n{chance.choice(DIRECTIONS)}, id",
         f"SELECT l.id, r.g, r.n, l.word FROM {table} l {chance.choice(JOINS)} entries r ON l.g = r.id",
     ]
-    return dict(zip(VIEWS, texts, strict=True))
+    return {f"{name}_{seed}": of_seed(text, seed) for name, text in zip(VIEWS, texts, strict=True)}
 
 
 class Grammar:
@@ -190,7 +189,7 @@ class Grammar:
         if self.happens(0.2):
             inner += self.limit_clause()
         rows = self.scope_of(alias, inner_columns, scope)
-        rest = f"FROM ({inner}) {alias}{f' WHERE {self.comparison(rows)}' if self.happens(0.4) else ''}"
+        rest = f"FROM ({inner}) {alias}{self.where_on(rows)}"
         if self.happens(0.15):
             calls = {INT: "count(*)", TEXT: f"string_agg({self.column(rows, TEXT)}, '-')"}
             return Select(f"SELECT {target_list([calls[kind] for kind in columns.values()], columns)} {rest}")
@@ -347,7 +346,12 @@ class Grammar:
         sides = f"(SELECT g, n FROM {self.table()}) {left} {{}} (SELECT g, id FROM {self.table()}) {right}"
         joined = sides.format(join) + " USING (g)" if self.happens(0.7) else sides.format(f"NATURAL {join}")
         rows = self.scope_of(alias, {"g": INT, "n": INT, "id": INT}, scope)
-        return Source(f"(SELECT g, n, id FROM {joined}) {alias}", rows)
+        unqualified = Scope(tuple(Value(name, INT) for name in ("g", "g", "n", "id")), scope.outer)
+        select_list = self.chance.choice(["g, n, id", "*"])
+        return Source(f"(SELECT {select_list} FROM {joined}{self.where_on(unqualified)}) {alias}", rows)
+
+    def where_on(self, rows: Scope) -> str:
+        return f" WHERE {self.comparison(rows)}" if self.happens(0.4) else ""
 
     def qualified_join(self, left: Source, scope: Scope) -> Source:
         right = self.table_reference(scope)
@@ -442,6 +446,7 @@ class Grammar:
             lambda: f"({first} {'+' if kind == INT else '||'} {self.visible(rows, kind)})",
             lambda: f"({first} {'-' if kind == INT else '||'} {self.literal(kind)})",
             lambda: f"CAST({self.literal(kind)} AS {kind})",
+            lambda: f"({first} % 3)" if kind == INT else f"upper({first})",
         )
 
     def value(self, rows: Scope, kind: str) -> str:
