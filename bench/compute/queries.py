@@ -8,6 +8,8 @@ median of all rounds, and in brackets the lowest and the highest.
 """
 
 import argparse
+import contextlib
+import dataclasses
 import json
 import os
 import pathlib
@@ -17,7 +19,7 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 
 sys.path[0] = str(pathlib.Path(__file__).resolve().parents[2])
 
@@ -50,6 +52,7 @@ def parse() -> argparse.Namespace:
     add("--each", action="store_true", help="also show the CPU time of each query")
     add("--directory", type=pathlib.Path, default=pathlib.Path(), help="for the data; it must be on a real disk")
     add("--synod", type=os.path.abspath, metavar="PROGRAM", help="default: a release build with the engine")
+    add("--before", type=os.path.abspath, metavar="PROGRAM", help="an earlier build, to take the place of the peers")
     return parser.parse_args()
 
 
@@ -117,18 +120,31 @@ def measure_puts(cluster: Cluster, query: compute_tpch.Query, seconds: int, figu
     figures.add("Synod", "etcd's puts during queries", {"p99, times that before": during / before})
 
 
+@contextlib.contextmanager
+def with_tables(run: Run, tables: pathlib.Path, **options: int) -> Iterator[Cluster]:
+    with run.cluster(ports=("s3", "postgres"), has_bucket=True, **options) as cluster:
+        store(cluster, STORED, tables)
+        cluster.await_copies()
+        yield cluster
+
+
 def compare(options: argparse.Namespace, run: Run) -> None:
     tables, queries = compute_tpch.tables(options.factor), compute_tpch.queries(options.factor)
     figures = load.Figures()
-    with run.cluster(ports=("s3", "postgres")) as cluster:
-        store(cluster, STORED, tables)
-        cluster.await_copies()
+    with contextlib.ExitStack() as clusters:
+        cluster = clusters.enter_context(with_tables(run, tables))
         systems: dict[str, Callable[[], list[Times]]] = {
             "Synod": lambda: [on_synod(cluster, query) for query in queries],
-            "DuckDB": lambda: alone("DuckDB", queries, tables),
-            "DataFusion": lambda: alone("DataFusion", queries, tables),
             "Synod in stages": lambda: [on_synod(cluster, query, IN_STAGES) for query in queries],
         }
+        if options.before:
+            earlier_run = dataclasses.replace(run, synod=options.before)
+            earlier = clusters.enter_context(with_tables(earlier_run, tables, subnet=3))
+            systems["Synod before"] = lambda: [on_synod(earlier, query) for query in queries]
+            systems["Synod in stages before"] = lambda: [on_synod(earlier, query, IN_STAGES) for query in queries]
+        else:
+            systems["DuckDB"] = lambda: alone("DuckDB", queries, tables)
+            systems["DataFusion"] = lambda: alone("DataFusion", queries, tables)
         for number in range(options.rounds):
             # The order alternates, so that a machine that slows down favours no system.
             for system in sorted(systems, reverse=number % 2 == 0):

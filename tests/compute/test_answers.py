@@ -67,8 +67,8 @@ def test_answers(run: Run) -> None:
         expect(not wrong, "\n".join(map(str, wrong)))
         run.say(f"{len(queries)} queries")
         seconds = "CREATE VIEW v AS SELECT extract(second FROM TIMESTAMP '2025-01-01 10:00:02.5') AS s; "
-        expect(sql(cluster, seconds + "SELECT s FROM v") == [["2.5"]], "a view's seconds lack their fraction")
-        expect(sql(cluster, "SELECT repeat('x', s) FROM v") == [["xx"]], "a view's seconds are no integer argument")
+        expect(sql(cluster, seconds + "SELECT s FROM v") == [["2.500000"]], "a view's seconds lack their fraction")
+        expect_refusal(cluster, ["sql", "SELECT repeat('x', s) FROM v"], "in place of an integer")
         category = "(SELECT arrow_cast('abc', 'Dictionary(Int8, Utf8)') AS tag) t"
         expect(sql(cluster, f"SELECT - length(tag) FROM {category}") == [["-3"]], "a category's length has no sign")
         table = f"'s3://{BUCKET}/t/'"
@@ -124,13 +124,13 @@ def parsed(field: str) -> int | str | None:
 def test_refusals(run: Run) -> None:
     """What would overflow, or cannot be planned, is refused by its name and without the engine's structures."""
     refused = {
-        "SELECT sum(x + 9223372036854775000) FROM t": "overflow",
-        "SELECT sum(x + 9223372036854775000) OVER (ORDER BY x ROWS 1 PRECEDING) FROM t": "overflow",
+        "SELECT sum(x + 9223372036854775000)::bigint FROM t": "out of range",
+        "SELECT sum(x + 6e37) OVER (ORDER BY x ROWS 1 PRECEDING) FROM t": "overflow",
         "SELECT sum(DISTINCT x + 6e37::decimal(38, 0)) FROM t": "overflow",
         "SELECT 6e37::decimal(38, 0) * x FROM t WHERE x = 2": "overflow",
         "SELECT - (x - 9223372036854775807 - 2) FROM t": "overflow",
         "SELECT x::tinyint * 100::tinyint FROM t": "overflow",
-        "SELECT sum(TIMESTAMP '2200-01-01'::timestamp(9) - x::timestamp(9)) FROM t": "out of range",
+        "SELECT sum(INTERVAL '2000000000 days' + x * INTERVAL '1 day') FROM t": "out of range",
         "SELECT DATE '2025-01-01' + x * 2147483647 FROM t": "out of range",
         "SELECT (SELECT x FROM t) FROM t": "more than one row",
         "SELECT (SELECT x FROM t WHERE x >= o.x) FROM t o": "more than one row",

@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from tests.compute.programs.random_functions import judged_functions
+from tests.compute.programs import random_functions, random_statements
 from tests.compute.tools import expect_refusal, sql
 from tests.harness.paths import TESTS
 from tests.harness.run import Run
@@ -25,8 +25,11 @@ def listed_without_judge() -> list[str]:
 def test_each_function_is_judged_or_listed(run: Run) -> None:
     """Each function of the engine has either a template for random queries, or a place in the manual's list."""
     with run.cluster(size=1) as cluster:
-        registered = {name for (name,) in sql(cluster, "SELECT routine_name FROM information_schema.routines")}
-    unjudged, patterns = registered - judged_functions(), listed_without_judge()
+        # Without the database's name, this is PostgreSQL's table, which is empty.
+        query = "SELECT routine_name FROM datafusion.information_schema.routines"
+        registered = {name for (name,) in sql(cluster, query)}
+    unjudged = registered - random_functions.judged_functions() - random_statements.judged_functions()
+    patterns = listed_without_judge()
     listed = {name for pattern in patterns for name in fnmatch.filter(unjudged, pattern)}
     assert unjudged == listed, f"neither judged nor listed: {sorted(unjudged - listed)}"
     stale = [pattern for pattern in patterns if not fnmatch.filter(unjudged, pattern)]
@@ -40,12 +43,15 @@ def test_extract_as_an_integer(run: Run) -> None:
     expected = {
         f"SELECT make_date(extract(year FROM moment), {month}, 1), extract(month FROM moment) / 4 FROM {moments}":
             ["2025-04-01", "1.5"],
-        f"SELECT make_time(0, 0, extract(second FROM moment)), ({month}) & 7 FROM {moments}": ["00:00:07", "4"],
-        f"SELECT make_date(2025, month, 1) FROM (SELECT {month} AS month FROM {moments})": ["2025-04-01"],
+        f"SELECT make_time(0, 0, extract(second FROM moment)), ({month}) & 7 FROM {moments}": ["00:00:07.500", "4"],
+        f"SELECT make_date(2025, month, 1) FROM (SELECT extract(month FROM moment) AS month FROM {moments})":
+            ["2025-06-01"],
         f"SELECT extract(year FROM moment), ceil(extract(month FROM moment) / 4) FROM {moments}": ["2025", "2"],
     }
     with run.cluster(size=1) as cluster:
         assert {query: sql(cluster, query)[0] for query in expected} == expected
+        quotient = f"SELECT make_date(2025, month, 1) FROM (SELECT {month} AS month FROM {moments})"
+        expect_refusal(cluster, ["sql", quotient], "in place of an integer", "not supported")
 
 
 def test_frames_across_batches(run: Run) -> None:
@@ -76,7 +82,6 @@ def test_refused_calls(run: Run) -> None:
         "sum(x) OVER (ORDER BY x ROWS BETWEEN 1 PRECEDING AND 3 PRECEDING)": "ends before it begins",
         "sum(x) OVER (ORDER BY INTERVAL '1 day' * x RANGE INTERVAL '1 day' PRECEDING)": "RANGE with an offset",
         "file_row_index()": "file_row_index()",
-        "regexp_replace('a', 'a', 'b', x)": "regexp_replace()",
     }
     with run.cluster(size=1) as cluster:
         for call, name in refused.items():

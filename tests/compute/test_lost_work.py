@@ -3,16 +3,19 @@
 import collections
 import dataclasses
 import signal
-from collections.abc import Mapping, Sequence
+import time
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 import pytest
 
 from tests.compute.test_jobs import job_leader
-from tests.compute.tools import store
+from tests.compute.tools import IN_STAGES, sql, store
+from tests.files.servers import with_own_mounts
 from tests.harness.checks import Failed, eventually, expect, wait_for
 from tests.harness.cluster import BUCKET, Cluster
 from tests.harness.run import Run
+from tests.swarming.disks import Disk, mount_memory
 
 pytestmark = pytest.mark.engine
 
@@ -20,6 +23,8 @@ INPUT = f"s3://{BUCKET}/words"
 MAPS, REDUCES, THREADS = 48, 8, 2
 LINES_PER_MAP, LINE_BYTES, KEYS = 50, 8, 211
 SPLIT_BYTES = LINES_PER_MAP * LINE_BYTES
+# After this time, a new cluster has written all its records.
+SETTLING_SECONDS = 25
 # Logs its kind, its number and the process of its node. The task that $2 names waits until the job is released.
 TASK = f"""\
 kind=reduce
@@ -152,6 +157,51 @@ def test_random_kills(run: Run) -> None:
             if victim not in cluster.running():
                 cluster.start(victim)
         expect_no_leftovers(cluster, names)
+
+
+def check_on_own_disks(run: Run, check: Callable[[Cluster, dict[str, Disk]], None]) -> None:
+    def on_own_disks() -> None:
+        with run.nodes(f"--compute-threads={THREADS}") as cluster:
+            images = mount_memory(cluster.directory / "images")
+            disks = {name: Disk(cluster.directory / name, images / name) for name in cluster.members}
+            cluster.start(*cluster.members)
+            cluster.await_files()
+            check(cluster, disks)
+
+    with_own_mounts(on_own_disks)
+
+
+@pytest.mark.parametrize("victim_leads", [False, True])
+def test_hung_disk(run: Run, victim_leads: bool) -> None:
+    """Jobs and queries end while the disk of a node hangs. Afterwards that node gets tasks again."""
+    def check(cluster: Cluster, disks: dict[str, Disk]) -> None:
+        words, job = store_words(cluster), LoggedJob(cluster, "during")
+        leader = job_leader(cluster)
+        victim = leader if victim_leads else min({*cluster.members} - {leader})
+        process = cluster.processes[victim].pid
+        wait_for("the node has an output", lambda: bool(job.finished_maps([victim])))
+        with disks[victim].frozen():
+            counters = job.finish()["result"]["counters"]
+            query = f"{IN_STAGES}SELECT count(DISTINCT word) FROM read_csv('{INPUT}', header => false) AS t(word)"
+            expect(sql(cluster, query) == [[str(len(set(words)))]], "a query has a wrong count")
+        eventually(lambda: cluster.run("put", "recovered", "", at=victim))
+        check_result(eventually(job.lines), counters, words)
+        later = LoggedJob(cluster, "after")
+        later.finish()
+        expect(any(start.node_process == process for start in later.starts()), "the node gets no tasks any more")
+
+    check_on_own_disks(run, check)
+
+
+def test_hung_disk_without_writes(run: Run) -> None:
+    """A query ends although no write of a client shows that a disk hangs."""
+    def check(cluster: Cluster, disks: dict[str, Disk]) -> None:
+        time.sleep(SETTLING_SECONDS)
+        with disks["n2"].frozen():
+            query = f"{IN_STAGES}SELECT count(DISTINCT value % 1000) FROM range(100000)"
+            expect(sql(cluster, query, at="n1") == [["1000"]], "a query has a wrong count")
+
+    check_on_own_disks(run, check)
 
 
 @pytest.mark.smoke

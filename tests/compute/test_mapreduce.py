@@ -20,7 +20,7 @@ from tests.compute.tools import add_user, expect_refusal, store
 from tests.files.test_memory import report_peak
 from tests.hadoop.java import java
 from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect
-from tests.harness.cluster import BUCKET, REFUSED, Cluster
+from tests.harness.cluster import BUCKET, FREE_SOON, REFUSED, Cluster
 from tests.harness.processes import clean_environment
 from tests.harness.run import Run
 from tests.harness.s3 import MIB
@@ -274,12 +274,34 @@ def test_bad_jobs(run: Run) -> None:
             ended = cluster.attempt(*job_words(good, output, *flags))
             expect(ended.returncode == REFUSED and ("add --file forgotten.sh" in ended.stderr) == has_hint,
                    ended.stderr)
-        replace = " ".join(cluster.command("files", "put", "/dev/null", good, user=None))
-        expect_refusal(cluster, job_words(good, output, f"--map={replace}", "--split-size=1KiB"), good, "replaced")
         expect_names(cluster, ["in"])
         cluster.enable_authentication()
         expect_refusal(cluster, job_words(good, output), "permission denied", "for administrators",
                        user=add_user(cluster, "alice"))
+
+
+def test_replaced_input(run: Run) -> None:
+    """Each map empties the job's input, and the later ones still read all of the version that the job has found."""
+    with run.cluster() as cluster:
+        source = f"{TOP}/in"
+        store(cluster, source, b"line\n" * 20_000)
+        replace = " ".join(cluster.command("files", "put", "/dev/null", source, user=None))
+        mapper = f"--map=sh -c '{replace} >/dev/null </dev/null && cat'"
+        cluster.run(*job_words(source, f"{TOP}/out", mapper, "--reduce=wc -l", "--reduces=1", "--split-size=4KiB"))
+        assert cluster.run("files", "get", f"{TOP}/out/part-00000", "-").split() == ["20000"]
+        assert cluster.run("files", "get", source, "-") == ""
+
+
+def test_freed_input(run: Run) -> None:
+    """Once the version that a job has found is freed, the job fails, names the file, and leaves no output."""
+    with run.cluster(FREE_SOON) as cluster:
+        source = f"{TOP}/in"
+        store(cluster, source, b"line\n" * 200_000)
+        replace = " ".join(cluster.command("files", "put", "/dev/null", source, user=None))
+        # The 1,000 maps outlast the version by far.
+        mapper = f"--map=sh -c '{replace} </dev/null && sleep 1'"
+        expect_refusal(cluster, job_words(source, f"{TOP}/out", mapper, "--split-size=1KiB"), source, "replaced")
+        expect_names(cluster, ["in"])
 
 
 def test_job_kills(run: Run) -> None:

@@ -74,7 +74,7 @@ def test_psql(run: Run) -> None:
         assert psql(url, f"{JOIN} 10", "SELECT current_user") == "Ann|gold|42\nanalyst\n"
         assert psql(url, rf"\copy customers TO '{run.directory}/copy.csv' CSV HEADER") == "COPY 2\n"
         assert (run.directory / "copy.csv").read_text() == "id,name,credit\n1,Ann,10.50\n2,Bob,\n"
-        refused = {"25006": ["INSERT INTO customers VALUES (3)", "DROP VIEW orders", "COPY customers FROM STDIN",
+        refused = {"25006": ["INSERT INTO customers VALUES (3)", "DROP TABLE customers", "COPY customers FROM STDIN",
                              f"COPY customers TO 's3://{BUCKET}/x.csv'", "EXPLAIN ANALYZE DELETE FROM customers",
                              "WITH d AS (DELETE FROM customers RETURNING id) SELECT * FROM d",
                              "COPY (DROP VIEW orders) TO STDOUT", "DECLARE c CURSOR WITH HOLD FOR DROP VIEW orders"],

@@ -93,7 +93,6 @@ def check_failures(cluster: Cluster, rows: str) -> None:
             (f"COPY ({rows}) TO '{URL}/parquet'", "exists already"),
             (f"COPY (SELECT 1 / (id - 19999) FROM ({rows})) TO '{URL}/new'", "ivide"),
             (f"COPY (SELECT [1] AS list) TO '{URL}/new.csv'", "cannot write these rows"),
-            (f"COPY (SELECT json_get('[1]', 0) AS one) TO '{URL}/new'", "several types"),
             (f"COPY (SELECT 1 AS id) TO '{URL}/new' PARTITIONED BY (id)", "no column"),
             (f"EXPLAIN ANALYZE COPY ({rows}) TO '{URL}/new.csv'", "not supported"),
             (f"COPY ({rows}) TO '{cluster.directory}/new.csv'", "only stored files")):

@@ -120,6 +120,17 @@ def test_policy_conditions(run: Run) -> None:
         expect(ended.returncode == REFUSED and "policy" in ended.stderr, f"{select}: {ended}")
 
 
+def test_policy_denies_listing(run: Run) -> None:
+    """A file that is named exactly needs no right to list its bucket."""
+    with run.cluster(size=1) as cluster:
+        file = f"'{OWN}words/a.parquet'"
+        cluster.run("sql", f"COPY (SELECT 'text' AS word) TO {file}")
+        bucket = Bucket(cluster.gateway("n1"), BUCKET)
+        bucket.try_policy(statement("Deny", "*", "s3:ListBucket", BUCKET)).expect(204, "a policy")
+        assert sql(cluster, f"SELECT * FROM {file}") == [["text"]]
+        expect_refusal(cluster, ["sql", f"SELECT * FROM '{OWN}words/'"], "policy")
+
+
 def test_policy_denies_a_tag(run: Run) -> None:
     """A query reads no file that has a denied tag, and all others."""
     with run.cluster(size=1) as cluster:

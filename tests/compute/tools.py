@@ -1,11 +1,13 @@
-"""What the scenarios of SQL and MapReduce share: DuckDB as the judge, and commands with their expected outcomes."""
+"""What the scenarios of SQL and MapReduce share: the judges, and commands with their expected outcomes."""
 
+import contextlib
 import csv
 import io
 import json
 import pathlib
 import subprocess
 import urllib.parse
+from collections.abc import Iterator
 from typing import Any
 
 from tests.files.clients import settings
@@ -14,6 +16,7 @@ from tests.harness.cluster import POSTGRES_PORT, REFUSED, ROOT_USER, Cluster, Us
 from tests.harness.installs import maven_libraries, python_packages
 from tests.harness.paths import INSTALLS, TESTS
 from tests.harness.processes import clean_environment
+from tests.sagas.tools import postgresql, psycopg
 from tests.spark.jobs import installed
 
 BUILD, SOURCES = INSTALLS / "compute", TESTS / "compute" / "programs"
@@ -96,6 +99,15 @@ def run_spark(directory: pathlib.Path, statements: list[str]) -> None:
                            env={**spark.environment(directory), "SPARK_LOCAL_IP": "127.0.0.1",
                                 "STATEMENTS": json.dumps(statements)})
     expect(ended.returncode == 0, f"Spark: {ended.stdout[-3000:]}{ended.stderr[-1000:]}")
+
+
+@contextlib.contextmanager
+def postgres_judge(directory: pathlib.Path) -> Iterator[str]:
+    """Yields the URL of a PostgreSQL database that orders text by its bytes, and knows the letters of Unicode."""
+    with postgresql(directory) as url:
+        with psycopg().connect(url, autocommit=True) as connection:
+            connection.execute("CREATE DATABASE judge TEMPLATE template0 LC_COLLATE 'C' LC_CTYPE 'C.UTF-8'")
+        yield url.removesuffix("postgres") + "judge"
 
 
 def postgres_url(cluster: Cluster, name: str = "n1", user: User = ROOT_USER) -> str:

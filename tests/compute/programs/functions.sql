@@ -15,6 +15,7 @@ SELECT id, (x::decimal(9, 2) * 0.25::decimal(3, 2))::int AS v, (x::double / 3)::
 SELECT round(trunc(0.29, 2) * 100)::int AS v, round(round(1.005, 2) * 100)::int AS w
 
 -- Texts and patterns.
+SELECT id, substring(g || 'xyz' FROM id % 3 + 1) AS v FROM t
 SELECT id, lpad(g, x % 4, 'z') || 'y' AS v FROM t
 SELECT id FROM t WHERE CASE WHEN x > 0 THEN '\' ELSE '%' END ~ '\\'
 SELECT id FROM t WHERE g || CASE WHEN x > 0 THEN '_' ELSE 'z' END LIKE '%#_' ESCAPE '#'

@@ -83,3 +83,5 @@ COPY (SELECT ARRAY[x, NULL], ARRAY['a'], ARRAY[DATE '2025-01-02'] FROM generate_
 COPY (SELECT 1::int WHERE false) TO STDOUT BINARY
 COPY (SELECT 1::int) TO STDOUT (FORMAT binary, HEADER)
 ;
+SELECT substring(a FROM b) AS v, substring(a FROM n) AS w, substring(a, b) AS x FROM (VALUES ('abc', '(b)c', 2), ('abc', NULL, NULL), ('abc', 'x', -1)) t (a, b, n)
+SELECT DISTINCT ON (n) n % 3 AS w FROM (SELECT count(*) AS n FROM generate_series(1, 9) INTERSECT SELECT greatest(x, 9) FROM generate_series(1, 9) x ORDER BY 1) s WHERE n::text = 'a' ORDER BY n, n

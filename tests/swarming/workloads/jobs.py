@@ -1,4 +1,7 @@
-"""MapReduce jobs and queries that sum a known file. Outputs, counters and rows are exact, however often tasks run."""
+"""MapReduce jobs and queries that sum a known file. Outputs, counters and rows are exact, however often tasks run.
+
+Other jobs replace a report, of which each query sees one whole version.
+"""
 
 import collections
 import csv
@@ -30,6 +33,12 @@ COUNTERS = {"Tasks": {"maps": MAPS},
                                      "Reduce output records": len(SUMS)}}
 QUERY = ("SET datafusion.execution.target_partitions = 4; SELECT key, sum(number) "
          f"FROM read_csv('s3://{BUCKET.name}/{INPUT}', header => false) AS input(key, number) GROUP BY key")
+REPORT, REPORT_DAYS = f"'s3://{BUCKET.name}/report'", 3
+
+
+def copy_report(version: str) -> str:
+    rows = f"SELECT value AS day, {version} AS version FROM range({REPORT_DAYS})"
+    return f"COPY ({rows}) TO {REPORT} STORED AS CSV PARTITIONED BY (day)"
 
 
 def require_sums(rows: list[list[str]], what: str) -> None:
@@ -44,9 +53,11 @@ class Jobs(Workload):
     def prepare(self, client: Client) -> None:
         BUCKET.create(client)
         BUCKET.put(client, INPUT, CONTENT)
+        if not BUCKET.keys(client, "report/"):
+            client.cluster.run("sql", copy_report("0"), at=client.nodes(), seconds=REQUEST_SECONDS)
 
     def sessions(self) -> list[Session]:
-        return [self.map_reduce, self.query]
+        return [self.map_reduce, self.query, self.replace_report, self.read_report]
 
     def map_reduce(self, client: Client) -> Steps:
         while True:
@@ -80,6 +91,24 @@ class Jobs(Workload):
         while True:
             printed = client.cluster.run("--output=csv", "sql", QUERY, at=client.nodes(), seconds=REQUEST_SECONDS)
             require_sums(list(csv.reader(io.StringIO(printed)))[1:], "the query")
+            yield
+
+    def replace_report(self, client: Client) -> Steps:
+        while True:
+            copy = f"{copy_report(self.new_value())} OPTIONS (overwrite all)"
+            ended = client.cluster.attempt("sql", "--detach", copy, at=client.nodes(), seconds=REQUEST_SECONDS)
+            error = self.await_end(client, ended.stdout.strip())["error"] if ended.returncode == 0 else ended.stderr
+            # A cluster refuses the option until its upgrade is finished.
+            expect(not error or ("overwrite" in error and "support" in error), f"the report is not replaced: {error}")
+            yield
+
+    def read_report(self, client: Client) -> Steps:
+        days = (f"SELECT version FROM 's3://{BUCKET.name}/report/day={day}'" for day in range(REPORT_DAYS))
+        sources = [REPORT, f"({' UNION ALL '.join(days)})"]
+        while True:
+            query = f"SELECT count(*) AS days, count(DISTINCT version) AS versions FROM {client.chance.choice(sources)}"
+            found = client.cluster.read("sql", query, at=client.nodes(), seconds=REQUEST_SECONDS)
+            require(found == [{"days": REPORT_DAYS, "versions": 1}], f"the report has {found}")
             yield
 
     def state(self, client: Client) -> State:
