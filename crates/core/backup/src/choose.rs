@@ -26,6 +26,15 @@ impl BackupDirectory {
         chosen.ok_or_else(|| BackupError::NotFound { path: self.manifest_path("*") })
     }
 
+    /// The newest backup with the secrets of a cluster.
+    pub(crate) fn newest_with_secrets(&self, cluster: u64) -> Result<Backup, BackupError> {
+        let newest = self.newest(|it| {
+            let is_own = it.cluster.id == cluster && it.origin().is_cluster();
+            (is_own && it.key_id().is_some()).then(|| it.first())
+        })?;
+        newest.ok_or_else(|| BackupError::NotFound { path: self.manifest_path("*") })
+    }
+
     /// The newest backup that has the key space of this name.
     ///
     /// # Errors
@@ -52,7 +61,7 @@ impl BackupDirectory {
     ) -> Result<Option<Backup>, BackupError> {
         let (mut newest, mut unreadable) = (None::<Backup>, None);
         for name in self.list()? {
-            let backup = match self.open(&name) {
+            let backup = match self.listed(&name) {
                 Ok(backup) => backup,
                 Err(error) => {
                     unreadable = Some(error);
@@ -80,7 +89,10 @@ impl BackupDirectory {
             }
         }
         // It may be the one that is wanted.
-        unreadable.map_or(Ok(newest), Err)
+        if let Some(error) = unreadable {
+            return Err(error);
+        }
+        newest.map(|backup| self.open(&backup.name)).transpose()
     }
 }
 

@@ -1,10 +1,10 @@
-//! The content and the names of chunk files.
+//! The names of chunks, and the chunk files of formats 1 to 9.
 
 use crate::Record;
 use bytes::Bytes;
 use ring::digest::{SHA256, digest};
 use std::fmt;
-use synod_codec::{DecodeError, Reader, Writer};
+use synod_codec::{DecodeError, Reader};
 
 /// The directory of the chunks of a backup's first part.
 pub(crate) const FIRST_PART_DIRECTORY: &str = "chunks";
@@ -19,9 +19,6 @@ pub(crate) const FILE_INDEX_DIRECTORY: &str = "file-index";
 
 /// The directory of the chunks with the bytes of objects, which only those records name.
 pub(crate) const FILE_DATA_DIRECTORY: &str = "file-data";
-
-/// They exist once a backup has files.
-pub(crate) const FILE_DIRECTORIES: [&str; 2] = [FILE_INDEX_DIRECTORY, FILE_DATA_DIRECTORY];
 
 /// The first byte of a chunk with records.
 const FORM: u8 = 1;
@@ -60,12 +57,12 @@ impl ChunkName {
     /// The path in the backup directory, such as `chunks/1f0c...-524288`.
     #[must_use]
     pub fn path(&self) -> String {
-        format!("{}/{}-{}", self.directory, hexadecimal(&self.sha256), self.bytes)
+        format!("{}/{}-{}", self.directory, hex::encode(self.sha256), self.bytes)
     }
 
     /// The line of a manifest, as `sha256sum` prints it for the file.
     pub(crate) fn line(&self) -> String {
-        format!("{}  {}\n", hexadecimal(&self.sha256), self.path())
+        format!("{}  {}\n", hex::encode(self.sha256), self.path())
     }
 
     pub(crate) fn of_line(line: &str) -> Option<Self> {
@@ -90,45 +87,10 @@ pub(crate) fn sha256(content: &[u8]) -> [u8; 32] {
     digest(&SHA256, content).as_ref().try_into().expect("SHA-256 has 32 bytes")
 }
 
-pub(crate) fn hexadecimal(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 pub(crate) fn bytes_of(hexadecimal: &str) -> Option<[u8; 32]> {
     let mut bytes = [0; 32];
-    for (at, byte) in bytes.iter_mut().enumerate() {
-        *byte = u8::from_str_radix(hexadecimal.get(2 * at..2 * at + 2)?, 16).ok()?;
-    }
+    hex::decode_to_slice(hexadecimal.get(..64)?, &mut bytes).ok()?;
     Some(bytes)
-}
-
-/// Collects the records of one chunk.
-#[derive(Debug)]
-pub(crate) struct ChunkContent(Writer);
-
-impl ChunkContent {
-    pub(crate) fn new() -> Self {
-        let mut content = Writer::new();
-        content.u8(FORM);
-        Self(content)
-    }
-
-    pub(crate) fn is_empty(&self) -> bool {
-        self.0.len() == 1
-    }
-
-    pub(crate) fn length(&self) -> u64 {
-        self.0.len() as u64
-    }
-
-    pub(crate) fn add(&mut self, key: &[u8], value: &[u8]) {
-        self.0.bytes(key).bytes(value);
-    }
-
-    /// Returns the content, and begins the next chunk.
-    pub(crate) fn take(&mut self) -> Bytes {
-        std::mem::replace(self, Self::new()).0.into_bytes()
-    }
 }
 
 /// Reads the records of a chunk.
@@ -151,15 +113,6 @@ mod tests {
     use proptest::prelude::*;
 
     proptest! {
-        #[test]
-        fn records_survive_a_round_trip(records: Vec<(Vec<u8>, Vec<u8>)>) {
-            let mut content = ChunkContent::new();
-            records.iter().for_each(|(key, value)| content.add(key, value));
-            let records = records.into_iter().map(|(key, value)| (key.into(), value.into()));
-            prop_assert_eq!(decode(content.take()), Ok(records.collect()));
-            prop_assert!(content.is_empty());
-        }
-
         #[test]
         fn arbitrary_content_never_panics(content: Vec<u8>, line: String) {
             let _ = decode(content.into());

@@ -1,14 +1,16 @@
 //! Finds the backups in a directory.
 
 use crate::chunk::sha256;
-use crate::files::{io_error, read};
-use crate::manifest_text::{Labels, ManifestError};
-use crate::repository::OpenPoint;
+use crate::files::{io_error, open_uncached};
+use crate::local::ReadingLink;
+use crate::manifest_text::{END, Labels, ManifestError, TITLE};
+use crate::repository::{OpenPoint, RecoveryKey};
 use crate::{BackupError, Manifest};
 use std::fs;
-use std::io;
+use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 /// How the name of the file ends that makes a backup count.
 const MANIFEST_SUFFIX: &str = ".backup";
@@ -16,7 +18,7 @@ const MANIFEST_SUFFIX: &str = ".backup";
 /// How the name of the whole manifest ends if that file is only an extract for older releases.
 pub(crate) const WHOLE_MANIFEST_SUFFIX: &str = ".manifest";
 
-/// The longest manifest that is written or read, in bytes: that of about 800 GB. It must fit into memory.
+/// The longest manifest that is read, in bytes. No release has written a longer one.
 pub(crate) const MANIFEST_BYTES_MAX: u64 = 256 << 20;
 
 /// A directory with backups.
@@ -25,6 +27,9 @@ pub struct BackupDirectory {
     path: PathBuf,
     /// Backups that began after this time are not chosen.
     pub(crate) until: Option<String>,
+    key: Option<RecoveryKey>,
+    /// Counts the files that it and its clones have looked at.
+    pub(crate) progress: Arc<AtomicU64>,
 }
 
 /// A complete backup, if nothing has damaged it since.
@@ -33,7 +38,7 @@ pub struct Backup {
     pub(crate) directory: PathBuf,
     pub(crate) name: String,
     pub(crate) manifest: Manifest,
-    /// Set if it is in a store. The manifest then names no chunks.
+    /// Set unless it has one of the formats 1 to 9 of directories. The manifest then names no chunks.
     pub(crate) point: Option<Arc<OpenPoint>>,
 }
 
@@ -41,13 +46,23 @@ impl BackupDirectory {
     /// The directory at this path, which need not exist yet.
     #[must_use]
     pub fn at(path: impl Into<PathBuf>) -> Self {
-        Self { path: path.into(), until: None }
+        Self { path: path.into(), until: None, key: None, progress: Arc::default() }
     }
 
     /// The same directory, whose newest backup is the last one that began by this time, in milliseconds since 1970.
     #[must_use]
     pub fn until(self, time_ms: Option<u64>) -> Self {
         Self { until: time_ms.map(|it| crate::time::utc(it / 1000)), ..self }
+    }
+
+    /// The same directory, whose encrypted backups are opened with this key.
+    #[must_use]
+    pub fn with_key(self, key: Option<RecoveryKey>) -> Self {
+        Self { key, ..self }
+    }
+
+    pub(crate) fn note_progress(&self) {
+        self.progress.fetch_add(1, Ordering::Relaxed);
     }
 
     pub(crate) fn path(&self) -> &Path {
@@ -72,8 +87,37 @@ impl BackupDirectory {
     /// Opens the backup of this name.
     ///
     /// # Errors
-    /// There is none, or its manifest is damaged or of a later release.
+    /// Those of [`BackupDirectory::manifest`]. It needs another key, or its point is damaged.
     pub fn open(&self, name: &str) -> Result<Backup, BackupError> {
+        let backup = self.listed(name)?;
+        let Some(saved) = backup.manifest.point else { return Ok(backup) };
+        let path = self.manifest_path(&backup.name);
+        let key = match (saved.key_id, &self.key) {
+            (None, _) => &RecoveryKey::PUBLIC,
+            (Some(needed), None) => return Err(BackupError::NeedsKey { path, needed }),
+            (Some(needed), Some(key)) if key.id() != needed => {
+                return Err(BackupError::OtherKey { path, needed, given: key.id() });
+            }
+            (Some(_), Some(key)) => key,
+        };
+        let link = Arc::new(ReadingLink(self.path.clone()));
+        let point = OpenPoint::in_directory(link, key, saved.name, &backup.manifest)?;
+        let how = "it differs from the manifest in its point".to_owned();
+        let point = point.ok_or(BackupError::Damaged { path, how })?;
+        Ok(Backup { point: Some(Arc::new(point)), ..backup })
+    }
+
+    /// What the backup of this name consists of. That needs no key.
+    ///
+    /// # Errors
+    /// There is none, or its manifest is damaged or of a later release.
+    pub fn manifest(&self, name: &str) -> Result<Manifest, BackupError> {
+        Ok(self.listed(name)?.manifest)
+    }
+
+    /// A backup whose point is not opened. In format 10, it seems to have no records.
+    pub(crate) fn listed(&self, name: &str) -> Result<Backup, BackupError> {
+        self.note_progress();
         let name = name.strip_suffix(MANIFEST_SUFFIX).unwrap_or(name).to_owned();
         let (text, mut manifest) = read_manifest(self.manifest_path(&name))?;
         if manifest.is_extract() {
@@ -100,12 +144,27 @@ impl BackupDirectory {
     }
 }
 
+/// Reads a manifest's file, but not the list of files in format 10, and at most one byte more than the limit.
+fn read_without_contents(path: &Path) -> io::Result<Vec<u8>> {
+    let mut input = BufReader::new(open_uncached(path)?.take(MANIFEST_BYTES_MAX + 1));
+    let title_with_contents = format!("{TITLE}10.");
+    let mut text = Vec::new();
+    loop {
+        let start = text.len();
+        let is_at_end = input.read_until(b'\n', &mut text)? == 0;
+        let has_contents = text.starts_with(title_with_contents.as_bytes());
+        if is_at_end || (has_contents && text[start..].starts_with(END.as_bytes())) {
+            return Ok(text);
+        }
+    }
+}
+
 fn read_manifest(path: PathBuf) -> Result<(String, Manifest), BackupError> {
-    let text = match read(&path, MANIFEST_BYTES_MAX) {
-        Err(BackupError::Io { error, .. }) if error.kind() == io::ErrorKind::NotFound => {
+    let text = match read_without_contents(&path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {
             return Err(BackupError::NotFound { path });
         }
-        read => read?,
+        read => read.map_err(io_error("read", &path))?,
     };
     if text.len() as u64 > MANIFEST_BYTES_MAX {
         return Err(BackupError::TooLarge { path });

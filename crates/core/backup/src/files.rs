@@ -5,7 +5,7 @@
 //! - What is read comes from the disk, not from the operating system's cache.
 
 use crate::BackupError;
-use std::fs::{self, DirBuilder, File};
+use std::fs::{DirBuilder, File};
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 use tempfile::{Builder, NamedTempFile};
@@ -54,13 +54,17 @@ pub(crate) fn prepare(directory: &Path, content: &[u8]) -> Result<NamedTempFile,
 /// Reads a file, but at most one byte more than `bytes_max`.
 pub(crate) fn read(path: &Path, bytes_max: u64) -> Result<Vec<u8>, BackupError> {
     let read = || {
-        let file = File::open(path)?;
-        drop_cache(&file);
         let mut content = Vec::new();
-        file.take(bytes_max.saturating_add(1)).read_to_end(&mut content)?;
+        open_uncached(path)?.take(bytes_max.saturating_add(1)).read_to_end(&mut content)?;
         Ok(content)
     };
     read().map_err(io_error("read", path))
+}
+
+pub(crate) fn open_uncached(path: &Path) -> io::Result<File> {
+    let file = File::open(path)?;
+    drop_cache(&file);
+    Ok(file)
 }
 
 /// Asks the operating system to forget the file's content. If it does not, nothing is wrong.
@@ -71,9 +75,7 @@ fn drop_cache(file: &File) {
     let _ = file;
 }
 
-/// The files in a directory that are being written, or that an interrupted backup has left over.
-pub(crate) fn unfinished(directory: PathBuf) -> impl Iterator<Item = PathBuf> {
-    let entries = fs::read_dir(directory).into_iter().flatten().flatten();
-    let entries = entries.filter(|it| it.file_name().to_string_lossy().starts_with(PARTIAL_PREFIX));
-    entries.map(|entry| entry.path())
+/// Whether a file is being written, or was left over by an interrupted backup.
+pub(crate) fn is_unfinished(path: &Path) -> bool {
+    path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(PARTIAL_PREFIX))
 }

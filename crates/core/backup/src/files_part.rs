@@ -3,19 +3,16 @@
 //! The records are opaque here. An object's bytes are the first ones of its blob, which only grows. So a record refers to the
 //! chunks in which an earlier backup, or another record of this one, has stored them.
 
-mod earlier;
 mod pack;
 mod read;
 mod record;
 mod repeated;
-mod write;
 
 pub(crate) use pack::{Packer, Sink};
 pub use read::{FileBytes, FilesDamage};
 pub use record::FileRecord;
 pub(crate) use record::{Content, Extent, first_bytes};
 pub use repeated::RepeatedBlobs;
-pub use write::{FilesWriter, ObjectWriter};
 
 /// Identifies the bytes of an object within its cluster.
 pub type BlobId = [u8; 16];

@@ -12,8 +12,9 @@ use std::time::Duration;
 /// The lock file, which stays, and has no meaning by itself.
 const LOCK_FILE: &str = ".lock";
 
-/// How long a backup waits for the lock. Another one that begins holds it for a moment, to find out whether it is alone.
-const RETRY_DELAY: Duration = Duration::from_millis(200);
+/// A backup waits for the lock so many times. Another one that begins holds it while it removes what interrupted ones have left.
+const RETRIES_MAX: u32 = 100;
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Held while a backup is written. Any number of them can be written at a time.
 #[derive(Debug)]
@@ -26,10 +27,14 @@ pub(crate) struct RemoveLock(#[expect(dead_code, reason = "dropping it releases 
 impl WriteLock {
     pub(crate) fn acquire(directory: &Path) -> Result<Self, BackupError> {
         let file = open(directory)?;
-        let locked = file.try_lock_shared().or_else(|_| {
+        let mut locked = file.try_lock_shared();
+        for _ in 0..RETRIES_MAX {
+            if !matches!(locked, Err(TryLockError::WouldBlock)) {
+                break;
+            }
             sleep(RETRY_DELAY);
-            file.try_lock_shared()
-        });
+            locked = file.try_lock_shared();
+        }
         match locked {
             Err(TryLockError::WouldBlock) => Err(BackupError::InUse { path: directory.to_owned() }),
             // Without locks, a file system still stores backups, but removes none.

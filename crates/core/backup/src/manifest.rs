@@ -1,6 +1,7 @@
 //! What a backup consists of, and where it is from.
 
 use crate::chunk::ChunkName;
+use crate::repository::PointName;
 use std::fmt;
 
 /// The group of a cluster's own keys. Every other part is a team's key space.
@@ -11,6 +12,8 @@ pub(crate) const CLUSTER_GROUP: u64 = 1;
 pub struct Manifest {
     /// When the backup was begun, such as `2026-12-21T00:07:33Z`.
     pub time: String,
+    /// The point that has the data, in format 10. The parts then name no chunks.
+    pub point: Option<SavedPoint>,
     /// The cluster that it is from.
     pub cluster: Cluster,
     /// What was saved; never empty. The first part is the backup's origin.
@@ -19,6 +22,8 @@ pub struct Manifest {
     pub services: Vec<SavedService>,
     /// The names of the services that the cluster had and that were not saved, except for files.
     pub left_out: Vec<String>,
+    /// The topics whose messages the operator has left out.
+    pub skipped_topics: Vec<String>,
     /// The key spaces that could not be saved.
     pub missing: Vec<Missing>,
     /// The buckets and objects; `None` if there were none, or if they were left out.
@@ -29,6 +34,17 @@ pub struct Manifest {
     pub is_restore_pending: bool,
     /// Whether the cluster had all these states at the same time. Only a backup with [`Cluster::settings`] can say so.
     pub is_one_moment: bool,
+}
+
+/// A point in a directory.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct SavedPoint {
+    /// Its name in the repository.
+    pub name: PointName,
+    /// The id of the recovery key that encrypts it, if any.
+    pub key_id: Option<u64>,
+    /// The length of its records and objects, in bytes.
+    pub bytes: u64,
 }
 
 /// The groups of a service.
@@ -73,8 +89,10 @@ pub struct FilesPart {
     pub definitions: u64,
     /// Whether a record needs cluster version 4, as one with versions, locks or encryption does.
     pub needs_version_4: bool,
-    /// The ids of the master keys that objects are encrypted with, ascending. No backup has the keys.
+    /// The ids of the master keys that objects are encrypted with, ascending. Only an encrypted backup has the keys.
     pub master_keys: Vec<u64>,
+    /// The buckets whose objects the operator has left out, ascending.
+    pub skipped_buckets: Vec<String>,
     /// The chunks of the index, in the order of their records.
     pub chunks: Vec<ChunkName>,
 }
@@ -226,9 +244,24 @@ impl Manifest {
         self.files.is_some() || self.leaves_out_files || self.is_restore_pending
     }
 
+    /// The buckets whose objects the operator has left out.
+    #[must_use]
+    pub fn skipped_buckets(&self) -> &[String] {
+        self.files.as_ref().map_or(&[], |files| &files.skipped_buckets)
+    }
+
+    /// The id of the recovery key that a backup in a directory needs. Only such a backup has the cluster's secrets.
+    #[must_use]
+    pub fn key_id(&self) -> Option<u64> {
+        self.point?.key_id
+    }
+
     /// The length of all records and objects, in bytes.
     #[must_use]
     pub fn bytes(&self) -> u64 {
+        if let Some(point) = self.point {
+            return point.bytes;
+        }
         let objects = self.files.as_ref().map_or(0, |files| files.bytes);
         self.all_chunks().map(ChunkName::length).fold(objects, u64::saturating_add)
     }

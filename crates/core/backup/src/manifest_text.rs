@@ -3,13 +3,15 @@
 //! Format 3 has every key space, format 4 adds files, and format 7 any service. Format 9 adds settings and
 //! the mark of one moment. Formats 5 and 6 have only sagas and streams, with
 //! other labels. Formats 1 and 2 have one part: in backups of older releases, and in the extract that they wrote beside
-//! a manifest of format 3. New backups have format 9. The others are encoded only to check the text that was read.
+//! a manifest of format 3. Points have format 9. Format 10 names a point in a directory, and is followed by the list of
+//! its files. The others are encoded only to check the text that was read.
 
-use crate::chunk::{ChunkName, hexadecimal, sha256};
+use crate::chunk::{ChunkName, sha256};
 use crate::manifest::CLUSTER_GROUP;
+use crate::repository::PointName;
 use crate::{
-    Cluster, ClusterSettings, FilesPart, KeySpace, Manifest, Missing, Origin, Part, SavedService,
-    Source,
+    Cluster, ClusterSettings, FilesPart, KeySpace, Manifest, Missing, Origin, Part, SavedPoint,
+    SavedService, Source,
 };
 use std::collections::BTreeSet;
 use std::iter::Peekable;
@@ -75,7 +77,7 @@ const ONE_MOMENT: &str = "# one moment: yes";
 const EXTRACT_NOTE: &str = "; only the first part: the .manifest file of this name has all";
 
 /// Before the checksum of all other lines.
-const END: &str = "# SHA-256 of the lines above: ";
+pub(crate) const END: &str = "# SHA-256 of the lines above: ";
 
 /// Why a text is not a manifest.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -91,6 +93,7 @@ impl Manifest {
         let left_out: Vec<&str> = self.left_out.iter().map(String::as_str).collect();
         let has_data = |it: &SavedService| !it.data.is_empty() || !it.missing.is_empty();
         match (&saved[..], &left_out[..]) {
+            _ if self.point.is_some() => 10,
             _ if self.cluster.settings.is_some() => 9,
             _ if self.files.as_ref().is_some_and(|it| it.needs_version_4) => 7,
             ([], []) => 3 + u8::from(self.mentions_files()),
@@ -106,6 +109,10 @@ impl Manifest {
         let format = self.format(labels);
         let labels = if format >= 7 { Labels::Uniform } else { Labels::Released };
         let mut text = format!("{TITLE}{format}{HINT}\n# time: {}\n# cluster: {id:x}\n", self.time);
+        if let Some(SavedPoint { name, key_id, bytes }) = self.point {
+            text += &format!("# point: {}\n# size: {bytes}\n", name.object());
+            text.extend(key_id.map(|id| format!("# recovery key: {id:016x}\n")));
+        }
         text.extend(predecessor.map(|cluster| format!("# continues: {cluster:x}\n")));
         text.extend(consensus.as_deref().map(|it| format!("# consensus: {}\n", one_line(it))));
         if let Some(ClusterSettings { defaults_version, copies, shared }) = settings {
@@ -124,6 +131,9 @@ impl Manifest {
         for name in &self.left_out {
             text += &format!("{}{}{LEFT_OUT}\n", labels.service(), one_line(name));
         }
+        text.extend(
+            self.skipped_topics.iter().map(|it| format!("# skipped topic: {}\n", one_line(it))),
+        );
         for Missing { key_space, reason } in &self.missing {
             let (name, reason) = (one_line(key_space), one_line(reason));
             text += &format!("# missing key space: {name}\n# reason: {reason}\n");
@@ -157,15 +167,14 @@ impl Manifest {
     pub(crate) fn decode(text: &str) -> Result<Self, ManifestError> {
         let rest = text.strip_prefix(TITLE).ok_or(ManifestError::Damaged("it has no title"))?;
         let format: String = rest.chars().take_while(char::is_ascii_digit).collect();
-        if !["1", "2", "3", "4", "5", "6", "7", "9"].contains(&format.as_str())
-            && rest[format.len()..].starts_with('.')
-        {
+        let is_whole = ["3", "4", "5", "6", "7", "9", "10"].contains(&format.as_str());
+        let is_known = is_whole || ["1", "2"].contains(&format.as_str());
+        if !is_known && rest[format.len()..].starts_with('.') {
             return Err(ManifestError::OtherFormat);
         }
         let mut lines = Lines(text.lines().skip(1).peekable());
-        let is_whole = ["3", "4", "5", "6", "7", "9"].contains(&format.as_str());
-        let labels =
-            if ["7", "9"].contains(&format.as_str()) { Labels::Uniform } else { Labels::Released };
+        let is_uniform = ["7", "9", "10"].contains(&format.as_str());
+        let labels = if is_uniform { Labels::Uniform } else { Labels::Released };
         let manifest = if is_whole { lines.whole(labels) } else { lines.one_part() };
         let manifest = manifest.ok_or(ManifestError::Damaged("a line is malformed"))?;
         // There is one way to write a manifest, so this compares the checksum, too.
@@ -212,6 +221,7 @@ impl FilesPart {
             definitions,
             needs_version_4,
             master_keys,
+            skipped_buckets,
             chunks,
         } = self;
         let mut text = format!(
@@ -220,13 +230,16 @@ impl FilesPart {
         text.extend((*definitions > 0).then(|| format!("# definitions: {definitions}\n")));
         text.extend(needs_version_4.then(|| format!("{NEEDS_VERSION_4}\n")));
         text.extend(master_keys.iter().map(|id| format!("# master key: {id:016x}\n")));
+        text.extend(
+            skipped_buckets.iter().map(|it| format!("# skipped bucket: {}\n", one_line(it))),
+        );
         text.extend(chunks.iter().map(ChunkName::line));
         text
     }
 }
 
 fn with_checksum(text: String) -> String {
-    let checksum = hexadecimal(&sha256(text.as_bytes()));
+    let checksum = hex::encode(sha256(text.as_bytes()));
     text + END + &checksum + "\n"
 }
 
@@ -245,6 +258,11 @@ impl<'a, I: Iterator<Item = &'a str>> Lines<I> {
         Some(value)
     }
 
+    /// Takes the next lines that have this field.
+    fn fields(&mut self, name: &str) -> Vec<String> {
+        std::iter::from_fn(|| self.field(name)).map(str::to_owned).collect()
+    }
+
     fn number<T: FromStr>(&mut self, name: &str) -> Option<T> {
         self.field(name)?.parse().ok()
     }
@@ -258,30 +276,25 @@ impl<'a, I: Iterator<Item = &'a str>> Lines<I> {
         let part = self.part(None)?;
         let id = Origin { cluster: for_clients, group: part.source.group }.id_for_clients();
         let cluster = Cluster { id, ..Cluster::default() };
-        let (parts, missing) = (vec![part], Vec::new());
-        Some(Manifest {
-            time,
-            cluster,
-            parts,
-            missing,
-            services: Vec::new(),
-            left_out: Vec::new(),
-            files: None,
-            leaves_out_files: false,
-            is_restore_pending: false,
-            is_one_moment: false,
-        })
+        Some(Manifest { time, cluster, parts: vec![part], ..Manifest::default() })
     }
 
     fn whole(&mut self, labels: Labels) -> Option<Manifest> {
         let (time, id) = (self.field("time")?.to_owned(), self.id("cluster")?);
+        let point = match self.field("point") {
+            Some(object) => Some(SavedPoint {
+                name: PointName::of_object(object)?,
+                bytes: self.number("size")?,
+                key_id: self.id("recovery key"),
+            }),
+            None => None,
+        };
         let predecessor = self.id("continues");
         let consensus = self.field("consensus").map(str::to_owned);
         let settings = match self.number("defaults") {
             Some(defaults_version) => {
                 let copies = self.number("copies")?;
-                let shared = std::iter::from_fn(|| self.field("setting").map(str::to_owned));
-                Some(ClusterSettings { defaults_version, copies, shared: shared.collect() })
+                Some(ClusterSettings { defaults_version, copies, shared: self.fields("setting") })
             }
             None => None,
         };
@@ -309,6 +322,7 @@ impl<'a, I: Iterator<Item = &'a str>> Lines<I> {
         if names.len() < services.len() + left_out.len() {
             return None;
         }
+        let skipped_topics = self.fields("skipped topic");
         while let Some(key_space) = self.field("missing key space").map(str::to_owned) {
             missing.push(Missing { key_space, reason: self.field("reason")?.to_owned() });
         }
@@ -322,10 +336,12 @@ impl<'a, I: Iterator<Item = &'a str>> Lines<I> {
             |part: &Part| part.key_space.is_some() && part.source.group != CLUSTER_GROUP;
         others.iter().all(is_key_space).then_some(Manifest {
             time,
+            point,
             cluster,
             parts,
             services,
             left_out,
+            skipped_topics,
             missing,
             files,
             leaves_out_files,
@@ -367,6 +383,7 @@ impl<'a, I: Iterator<Item = &'a str>> Lines<I> {
             master_keys: std::iter::from_fn(|| self.field("master key"))
                 .map(|id| u64::from_str_radix(id, 16).ok())
                 .collect::<Option<_>>()?,
+            skipped_buckets: self.fields("skipped bucket"),
             chunks: self.chunks()?,
         })
     }
@@ -423,6 +440,7 @@ mod tests {
         let orders = KeySpace { name: "orders".into(), port: 4001, quota_bytes: 9 };
         Manifest {
             time: "2026-12-21T00:07:33Z".to_owned(),
+            point: None,
             cluster: Cluster {
                 id: 0xabc,
                 predecessor: Some(0xab),
@@ -436,6 +454,7 @@ mod tests {
             missing: vec![Missing { key_space: "billing".into(), reason: "no leader".into() }],
             services: Vec::new(),
             left_out: Vec::new(),
+            skipped_topics: vec!["logs".into()],
             files: None,
             leaves_out_files: false,
             is_restore_pending: false,
@@ -453,6 +472,7 @@ mod tests {
             lost: 4,
             needs_version_4: false,
             master_keys: Default::default(),
+            skipped_buckets: vec!["cache".into()],
             definitions: 5,
             chunks,
         };

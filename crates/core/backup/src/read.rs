@@ -1,8 +1,10 @@
 //! Reads and checks backups.
 
 use crate::chunk::{ChunkName, decode};
+use crate::contents::{Contents, Object, Section, Sum};
 use crate::files::read;
-use crate::{Backup, BackupError, Part, Record};
+use crate::local::read_object;
+use crate::{Backup, BackupDirectory, BackupError, Part, Record};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
@@ -15,11 +17,20 @@ pub struct Verifier {
     intact: BTreeMap<ChunkName, u64>,
     /// The chunks with bytes of objects that were found intact.
     pub(crate) intact_data: BTreeSet<ChunkName>,
+    /// The files of format 10 that were found intact.
+    intact_objects: BTreeSet<(Object, Sum)>,
 }
 
 impl Verifier {
-    /// Reads every byte of the backup, and returns what is damaged or missing.
-    pub fn verify(&mut self, backup: &Backup) -> Vec<BackupError> {
+    /// Reads every byte of a backup, and returns what is damaged or missing. That needs no key.
+    pub fn verify(&mut self, directory: &BackupDirectory, name: &str) -> Vec<BackupError> {
+        let backup = &match directory.listed(name) {
+            Ok(backup) => backup,
+            Err(error) => return vec![error],
+        };
+        if backup.manifest.point.is_some() {
+            return self.verify_sections(backup, |_| true);
+        }
         let mut found: Vec<_> = backup
             .manifest
             .all_parts()
@@ -29,7 +40,53 @@ impl Verifier {
         found
     }
 
+    /// Compares the files of a backup of format 10 with its list.
+    fn verify_sections(
+        &mut self,
+        backup: &Backup,
+        is_wanted: impl Fn(Section) -> bool,
+    ) -> Vec<BackupError> {
+        let contents = match backup.contents() {
+            Ok(contents) => contents.0,
+            Err(error) => return vec![error],
+        };
+        let mut found = Vec::new();
+        for (section, files) in contents.into_iter().filter(|(section, _)| is_wanted(*section)) {
+            for file @ (object, sum) in files {
+                if self.intact_objects.contains(&file) {
+                    continue;
+                }
+                match check_object(&backup.directory, &object, &sum) {
+                    Ok(()) => _ = self.intact_objects.insert(file),
+                    Err(BackupError::Damaged { path, how }) => {
+                        let how = format!("{how} (part: {})", section.describe(&backup.manifest));
+                        found.push(BackupError::Damaged { path, how });
+                    }
+                    Err(error) => found.push(error),
+                }
+            }
+        }
+        found
+    }
+
+    /// Whether the point and the secrets of a backup of format 10 are intact.
+    pub(crate) fn has_intact_point(&mut self, backup: &Backup) -> bool {
+        self.verify_sections(backup, |section| section == Section::Point).is_empty()
+    }
+
+    /// Whether the buckets and objects of a backup are intact.
+    pub(crate) fn has_intact_files(&mut self, backup: &Backup) -> bool {
+        if backup.manifest.point.is_some() {
+            return self.verify_sections(backup, |it| !matches!(it, Section::Group(_))).is_empty();
+        }
+        self.verify_files(backup, |_| true).errors.is_empty()
+    }
+
     pub(crate) fn verify_part(&mut self, backup: &Backup, part: &Part) -> Vec<BackupError> {
+        if backup.manifest.point.is_some() {
+            let sections = [Section::Point, Section::Group(part.source.group)];
+            return self.verify_sections(backup, |section| sections.contains(&section));
+        }
         let mut records = 0;
         let mut found = Vec::new();
         for name in &part.chunks {
@@ -56,6 +113,11 @@ impl Verifier {
 }
 
 impl Backup {
+    /// The list of its files, in format 10.
+    pub(crate) fn contents(&self) -> Result<Contents, BackupError> {
+        Contents::read(&BackupDirectory::at(&self.directory).manifest_path(&self.name))
+    }
+
     pub(crate) fn check_count(&self, expected: u64, records: u64) -> Option<BackupError> {
         let how = format!("it names {expected} records, but its chunks have {records}");
         let path = self.directory.join(&self.name);
@@ -79,12 +141,12 @@ impl Backup {
         let in_directory = part.chunks.clone().into_iter().flat_map(move |name| {
             or_error(read_records(&directory, &name).map(|it| it.into_iter().map(Ok)))
         });
-        let in_store = self.point.clone().zip(Some(Arc::clone(&is_wanted))).into_iter();
-        let in_store =
-            in_store.flat_map(move |(point, is_wanted)| or_error(point.records(group, is_wanted)));
+        let in_point = self.point.clone().zip(Some(Arc::clone(&is_wanted))).into_iter();
+        let in_point =
+            in_point.flat_map(move |(point, is_wanted)| or_error(point.records(group, is_wanted)));
         Records(Box::new(
             in_directory
-                .chain(in_store)
+                .chain(in_point)
                 .filter(move |it| it.as_ref().map_or(true, |(key, _)| is_wanted(key))),
         ))
     }
@@ -146,6 +208,20 @@ pub(crate) fn read_chunk(directory: &Path, name: &ChunkName) -> Result<Vec<u8>, 
         return Err(damaged(directory, name, "its checksum does not match".to_owned()));
     }
     Ok(content)
+}
+
+/// Reads a file of format 10, and compares it with its SHA-256.
+pub(crate) fn check_object(
+    directory: &Path,
+    object: &Object,
+    sum: &Sum,
+) -> Result<(), BackupError> {
+    let how = match read_object(directory, object)? {
+        Some(content) if Sum::of(&content) == *sum => return Ok(()),
+        Some(_) => "its checksum does not match",
+        None => "it is missing",
+    };
+    Err(BackupError::Damaged { path: directory.join(object.path()), how: how.to_owned() })
 }
 
 pub(crate) fn damaged(directory: &Path, name: &ChunkName, how: String) -> BackupError {

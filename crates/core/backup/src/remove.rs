@@ -1,10 +1,10 @@
 //! Removes old backups, and the chunks that no other backup has.
 
-use crate::chunk::{
-    CHUNK_DIRECTORIES, FILE_DATA_DIRECTORY, FILE_DIRECTORIES, FILE_INDEX_DIRECTORY,
-};
+use crate::chunk::{CHUNK_DIRECTORIES, FILE_DATA_DIRECTORY, FILE_INDEX_DIRECTORY};
+use crate::contents::Object;
 use crate::directory::WHOLE_MANIFEST_SUFFIX;
-use crate::files::{io_error, read, sync_directory, unfinished};
+use crate::files::{io_error, is_unfinished, read, sync_directory};
+use crate::local::{folders, object_at};
 use crate::lock::RemoveLock;
 use crate::manifest_text::TITLE;
 use crate::{Backup, BackupDirectory, BackupError, ChunkName, Origin, Verifier};
@@ -57,8 +57,7 @@ impl Retention {
         if let Some(files) = &backup.manifest.files {
             let origin = Origin { group: FILES_GROUP, ..backup.manifest.origin() };
             let is_intact = |it: &mut Verifier| {
-                !backup.manifest.is_restore_pending
-                    && it.verify_files(backup, |_| true).errors.is_empty()
+                !backup.manifest.is_restore_pending && it.has_intact_files(backup)
             };
             covers.extend(self.cover(
                 backup,
@@ -66,6 +65,14 @@ impl Retention {
                 (origin, files.revision),
                 is_intact,
             ));
+        }
+        // A later backup may have a key that nobody has kept, or no key and therefore no secrets. The id of a key is random, so
+        // no group has it.
+        if let Some(id) = backup.manifest.key_id() {
+            let origin = Origin { group: id, ..backup.manifest.origin() };
+            let is_intact = |verifier: &mut Verifier| verifier.has_intact_point(backup);
+            let description = format!("the recovery key {id:016x}");
+            covers.extend(self.cover(backup, description, (origin, 0), is_intact));
         }
         covers
     }
@@ -102,10 +109,25 @@ struct Needed {
     paths: BTreeSet<PathBuf>,
     /// Whether a chunk of an index is damaged. Any chunk with bytes of objects may then be needed once it is repaired.
     is_data_unknown: bool,
+    objects: BTreeSet<Object>,
+    /// The clusters with a backup whose list of files is damaged. Any of their objects may be needed once it is repaired.
+    unknown_clusters: BTreeSet<u64>,
 }
 
 impl Needed {
+    fn has(&self, object: &Object) -> bool {
+        self.objects.contains(object) || self.unknown_clusters.contains(&object.cluster())
+    }
+
     fn add(&mut self, backup: &Backup) {
+        if let Some(point) = backup.manifest.point {
+            match backup.contents() {
+                Ok(contents) => {
+                    self.objects.extend(contents.0.into_values().flatten().map(|it| it.0))
+                }
+                Err(_) => _ = self.unknown_clusters.insert(point.name.cluster),
+            }
+        }
         let path = |chunk: &ChunkName| backup.directory.join(chunk.path());
         for index in backup.manifest.files.iter().flat_map(|files| &files.chunks) {
             if self.paths.insert(path(index)) {
@@ -127,6 +149,9 @@ impl BackupDirectory {
     /// nothing was removed. Or the file system refused.
     pub fn remove_old(&self, keep: NonZero<usize>) -> Result<Removed, BackupError> {
         let _lock = RemoveLock::acquire(self.path())?;
+        if self.list()?.is_empty() && self.highest_sequence()? > 0 {
+            return Err(BackupError::NoManifests { path: self.path().to_owned() });
+        }
         let (mut removed, needed) = self.plan_removal(keep.get())?;
         for name in &removed.backups {
             let path = self.manifest_path(name);
@@ -142,17 +167,14 @@ impl BackupDirectory {
             removed.bytes +=
                 remove_files(&self.path().join(directory), |path| !needed.paths.contains(path))?;
         }
-        Ok(removed)
-    }
-
-    /// Removes the unfinished files of interrupted backups, unless a backup is being written. Failures do no harm.
-    pub(crate) fn remove_left_over(&self) {
-        let directories = [""].into_iter().chain(CHUNK_DIRECTORIES).chain(FILE_DIRECTORIES);
-        let found: Vec<_> = directories.flat_map(|it| unfinished(self.path().join(it))).collect();
-        // If the lock is free now, the writers of these files have ended. Later ones draw other names.
-        if !found.is_empty() && RemoveLock::acquire(self.path()).is_ok() {
-            found.iter().for_each(|path| drop(fs::remove_file(path)));
+        let is_unneeded = |path: &Path| match object_at(self.path(), path) {
+            Some(object) => !needed.has(&object),
+            None => is_unfinished(path),
+        };
+        for folder in folders(self.path())? {
+            removed.bytes += remove_files(&folder, is_unneeded)?;
         }
+        Ok(removed)
     }
 
     /// The backups to remove, and the files that the others need.
@@ -162,7 +184,7 @@ impl BackupDirectory {
             Retention { keep, seen, covered, newest, verifier: Verifier::default() };
         let (names, mut removed) = (self.list()?, Removed::default());
         for (newer, name) in names.iter().rev().cloned().enumerate() {
-            let backup = match self.open(&name) {
+            let backup = match self.listed(&name) {
                 // Nothing can be restored from it.
                 Err(BackupError::Damaged { .. }) if newer >= keep => {
                     removed.backups.push(name);
@@ -186,7 +208,7 @@ impl BackupDirectory {
         let mut needed = Needed::default();
         for name in names.iter().filter(|name| removed.backups.binary_search(name).is_err()) {
             needed.paths.insert(self.whole_manifest_path(name));
-            needed.add(&self.open(name)?);
+            needed.add(&self.listed(name)?);
         }
         Ok((removed, needed))
     }

@@ -1,307 +1,227 @@
-//! Writes a backup.
+//! Adds a backup to a directory, by serving the requests of a point's writer.
 
-use crate::boundary::ends_chunk;
-use crate::chunk::{
-    CHUNK_DIRECTORIES, ChunkContent, ChunkName, FIRST_PART_DIRECTORY, OTHER_PARTS_DIRECTORY,
-};
-use crate::directory::MANIFEST_BYTES_MAX;
+use crate::contents::{Contents, Object, REPOSITORY_DIRECTORY, Section, Sum};
 use crate::files::{create_directory, io_error, prepare, sync_directory};
-use crate::lock::WriteLock;
-use crate::manifest_text::Labels;
-use crate::name;
-use crate::read::read_chunk;
-use crate::time::utc;
-use crate::{
-    Backup, BackupDirectory, BackupError, Cluster, FilesPart, KeySpace, Manifest, Missing, Part,
-    Record, SavedService, Source,
-};
+use crate::local::{FOLDERS, read_object};
+use crate::lock::{RemoveLock, WriteLock};
+use crate::repository::{ChunkId, Link, ObjectsRead, Pending, Request, Scope, Survey, random};
+use crate::{BackupDirectory, BackupError, Manifest, name};
 use bytes::Bytes;
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::fs;
 use std::io;
-use std::path::Path;
-use synod_clock::machine_time;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::Ordering;
+use synod_clock::machine_time_ms;
+use synod_codec::DecodeError;
 
-/// Writes a backup. If it is dropped before [`BackupWriter::finish`], there is no new backup, and the
-/// next one uses the chunks that were written.
+/// Writes one backup. If it is dropped before the last request, there is none. It serves several requests at a time.
 #[derive(Debug)]
-pub struct BackupWriter {
-    pub(crate) directory: BackupDirectory,
+pub struct DirectoryWriter {
+    directory: BackupDirectory,
+    warn: fn(&str),
+    /// From the survey on.
+    open: Mutex<Option<OpenBackup>>,
+    created: Mutex<Option<Created>>,
+}
+
+#[derive(Debug)]
+struct OpenBackup {
     _lock: WriteLock,
-    time: String,
-    /// The name of the backup, unless another one takes it first.
-    name: String,
-    parts: Vec<Part>,
-    services: Vec<SavedService>,
-    left_out: Vec<String>,
-    missing: Vec<Missing>,
-    pub(crate) files: Option<FilesPart>,
-    leaves_out_files: bool,
-    is_restore_pending: bool,
-    is_one_moment: bool,
+    cluster: u64,
+    sequence: u64,
+    /// The files that were written or found intact.
+    sums: BTreeMap<Object, Sum>,
+    contents: Contents,
     new_bytes: u64,
 }
 
-/// Writes one part. If it is dropped before [`PartWriter::finish`], the backup does not have the part.
-#[derive(Debug)]
-pub struct PartWriter<'a> {
-    pub(crate) backup: &'a mut BackupWriter,
-    chunk_directory: &'static str,
-    content: ChunkContent,
-    last_key: Option<Bytes>,
-    records: u64,
-    chunks: Vec<ChunkName>,
+/// A complete backup. Every byte of it was read back, except for objects that an earlier backup has stored.
+#[derive(Clone, Debug)]
+pub struct Created {
+    /// Its name.
+    pub name: String,
+    /// What it consists of.
+    pub manifest: Manifest,
+    /// The length of the files that no earlier backup had.
+    pub new_bytes: u64,
+    /// What it has read of objects.
+    pub read: ObjectsRead,
 }
+
+/// The writer of the point has not kept to the protocol.
+const UNEXPECTED: BackupError =
+    BackupError::Malformed(DecodeError::Invalid("an unexpected request"));
 
 impl BackupDirectory {
-    /// Begins a backup. Creates the directory if there is none.
+    /// Begins a backup. The first request creates the directory if there is none. `warn` shows a text to the operator.
+    #[must_use]
+    pub fn begin(&self, warn: fn(&str)) -> DirectoryWriter {
+        let directory = self.clone();
+        DirectoryWriter { directory, warn, open: Mutex::default(), created: Mutex::default() }
+    }
+}
+
+impl DirectoryWriter {
+    /// Serves a request, and returns its response.
     ///
     /// # Errors
-    /// The directory cannot be created, or old backups are being removed.
-    pub fn begin(&self) -> Result<BackupWriter, BackupError> {
-        let chunks = CHUNK_DIRECTORIES.map(|name| self.path().join(name));
-        chunks.iter().try_for_each(|path| create_directory(path))?;
+    /// The directory cannot be written, or old backups are being removed.
+    pub fn serve(&self, request: Request) -> Result<Option<Bytes>, BackupError> {
+        match request {
+            Request::Survey(scope) => return self.survey(&scope).map(|it| Some(it.encode())),
+            // What cannot be read counts as absent, so the new backup stores it again.
+            Request::Get(name) => {
+                return Ok(read_object(self.path(), &self.object(&name)?).unwrap_or(None));
+            }
+            Request::Put { name, content } => self.put(self.object(&name)?, &content)?,
+            Request::Keep(section, chunks) => self.with_open(|open| open.keep(section, chunks))?,
+            Request::Warn(text) => (self.warn)(&text),
+            Request::Finish(manifest, read) => self.finish(*manifest, read)?,
+        }
+        Ok(None)
+    }
+
+    /// A number that grows while the survey reads the earlier backups.
+    #[must_use]
+    pub fn progress(&self) -> u64 {
+        self.directory.progress.load(Ordering::Relaxed)
+    }
+
+    /// The backup, once it is complete.
+    #[must_use]
+    pub fn created(&self) -> Option<Created> {
+        self.created.lock().clone()
+    }
+
+    fn path(&self) -> &Path {
+        self.directory.path()
+    }
+
+    fn with_open<T>(
+        &self,
+        work: impl FnOnce(&mut OpenBackup) -> Result<T, BackupError>,
+    ) -> Result<T, BackupError> {
+        work(self.open.lock().as_mut().ok_or(UNEXPECTED)?)
+    }
+
+    /// The object of this name, if it is in the folder of the backup's cluster.
+    fn object(&self, name: &str) -> Result<Object, BackupError> {
+        let cluster = self.with_open(|open| Ok(open.cluster))?;
+        Object::of_name(name).filter(|object| object.cluster() == cluster).ok_or(UNEXPECTED)
+    }
+
+    fn folder(&self, cluster: u64) -> PathBuf {
+        self.path().join(format!("{REPOSITORY_DIRECTORY}/{cluster:016x}"))
+    }
+
+    fn survey(&self, scope: &Scope) -> Result<Survey, BackupError> {
+        let folder = self.folder(scope.cluster);
+        FOLDERS.iter().try_for_each(|name| create_directory(&folder.join(name)))?;
         self.remove_left_over();
         let lock = WriteLock::acquire(self.path())?;
-        let time = utc(machine_time().as_secs());
-        Ok(BackupWriter {
-            directory: self.clone(),
-            _lock: lock,
-            name: name::after(name::newest(&self.list()?), &time),
-            time,
-            parts: Vec::new(),
-            services: Vec::new(),
-            left_out: Vec::new(),
-            missing: Vec::new(),
-            files: None,
-            leaves_out_files: false,
-            is_restore_pending: false,
-            is_one_moment: false,
-            new_bytes: 0,
-        })
-    }
-}
-
-impl<'a> PartWriter<'a> {
-    /// Adds a record. Keys ascend.
-    ///
-    /// # Errors
-    /// See [`BackupError`].
-    pub fn add(&mut self, key: Bytes, value: &[u8]) -> Result<(), BackupError> {
-        if self.last_key.as_ref().is_some_and(|last| *last >= key) {
-            return Err(BackupError::OutOfOrder);
-        }
-        self.content.add(&key, value);
-        self.records += 1;
-        let record_bytes = (key.len() + value.len()) as u64;
-        if ends_chunk(&key, record_bytes, self.content.length()) {
-            self.end_chunk()?;
-        }
-        self.last_key = Some(key);
-        Ok(())
-    }
-
-    fn end_chunk(&mut self) -> Result<(), BackupError> {
-        let content = self.content.take();
-        let name = self.backup.store(self.chunk_directory, &content)?;
-        self.chunks.push(name);
-        Ok(())
-    }
-
-    /// Ends the records, and returns their chunks.
-    pub(crate) fn into_chunks(
-        mut self,
-    ) -> Result<(&'a mut BackupWriter, Vec<ChunkName>), BackupError> {
-        if !self.content.is_empty() {
-            self.end_chunk()?;
-        }
-        Ok((self.backup, self.chunks))
-    }
-
-    /// Adds the part to the backup, with the records of its users and roles.
-    ///
-    /// # Errors
-    /// See [`BackupError`].
-    pub fn finish(
-        self,
-        source: Source,
-        key_space: Option<KeySpace>,
-        accounts: &[Record],
-    ) -> Result<(), BackupError> {
-        let (directory, records, mut content) =
-            (self.chunk_directory, self.records, ChunkContent::new());
-        let (backup, chunks) = self.into_chunks()?;
-        accounts.iter().for_each(|(key, value)| content.add(key, value));
-        let accounts =
-            (!accounts.is_empty()).then(|| backup.store(directory, &content.take())).transpose()?;
-        backup.parts.push(Part { source, key_space, records, chunks, accounts });
-        Ok(())
-    }
-}
-
-impl BackupWriter {
-    /// Begins the next part. The first one is the backup's origin; the others are key spaces.
-    pub fn part(&mut self) -> PartWriter<'_> {
-        self.part_in(if self.parts.is_empty() {
-            FIRST_PART_DIRECTORY
-        } else {
-            OTHER_PARTS_DIRECTORY
-        })
-    }
-
-    /// Records that the part which was finished last is the service group of this service, not a key space.
-    ///
-    /// # Panics
-    /// If that part is the backup's origin.
-    pub fn mark_as_service(&mut self, name: &str) {
-        let (name, part) = (name.to_owned(), self.take_last_part());
-        self.services.push(SavedService { name, part, data: Vec::new(), missing: Vec::new() });
-    }
-
-    /// Records that the part which was finished last is a data group of the last service.
-    ///
-    /// # Panics
-    /// If the backup has no service yet.
-    pub fn mark_as_data_group(&mut self) {
-        let part = self.take_last_part();
-        self.last_service().data.push(part);
-    }
-
-    /// Records that a data group of the last service could not be saved.
-    ///
-    /// # Panics
-    /// If the backup has no service yet.
-    pub fn lacks_data_group(&mut self, group: u64, reason: String) {
-        self.last_service().missing.push((group, reason));
-    }
-
-    /// Records that the cluster has this service, which is not saved.
-    pub fn leave_out_service(&mut self, name: &str) {
-        self.left_out.push(name.to_owned());
-    }
-
-    fn last_service(&mut self) -> &mut SavedService {
-        self.services.last_mut().expect("a service group precedes its data groups")
-    }
-
-    fn take_last_part(&mut self) -> Part {
-        assert!(self.parts.len() > 1, "the first part has the cluster's keys");
-        self.parts.pop().expect("there are several")
-    }
-
-    pub(crate) fn part_in(&mut self, chunk_directory: &'static str) -> PartWriter<'_> {
-        PartWriter {
-            chunk_directory,
-            backup: self,
-            content: ChunkContent::new(),
-            last_key: None,
-            records: 0,
-            chunks: Vec::new(),
-        }
-    }
-
-    /// Writes a chunk, unless an earlier backup has an intact one.
-    pub(crate) fn store(
-        &mut self,
-        chunk_directory: &'static str,
-        content: &[u8],
-    ) -> Result<ChunkName, BackupError> {
-        let (name, directory) = (ChunkName::of(chunk_directory, content), self.directory.path());
-        if read_chunk(directory, &name).is_err() {
-            let path = directory.join(name.path());
-            let file = prepare(&directory.join(chunk_directory), content)?;
-            file.persist(&path).map_err(|error| io_error("name", path)(error.error))?;
-            self.new_bytes += name.length();
-        }
-        Ok(name)
-    }
-
-    /// Records that the cluster may have files, which are not saved.
-    pub fn leave_out_files(&mut self) {
-        self.leaves_out_files = true;
-    }
-
-    /// Records that the cluster still waits for the files of an earlier backup.
-    pub fn note_pending_restore(&mut self) {
-        self.is_restore_pending = true;
-    }
-
-    /// Records that the cluster had all states at the same time.
-    pub fn note_one_moment(&mut self) {
-        self.is_one_moment = true;
-    }
-
-    /// Records that a key space could not be saved.
-    pub fn lacks(&mut self, missing: Missing) {
-        self.missing.push(missing);
-    }
-
-    /// Completes the backup, and returns it with the number of bytes that no earlier one had. Every byte of it was read
-    /// back then, except for objects that an earlier backup has stored.
-    ///
-    /// # Errors
-    /// See [`BackupError`]. A backup whose manifest would be too large to be read again is not completed.
-    ///
-    /// # Panics
-    /// If the backup has no part.
-    pub fn finish(self, cluster: Cluster) -> Result<(Backup, u64), BackupError> {
-        self.finish_within(MANIFEST_BYTES_MAX, cluster)
-    }
-
-    fn finish_within(
-        self,
-        manifest_bytes_max: u64,
-        cluster: Cluster,
-    ) -> Result<(Backup, u64), BackupError> {
-        let Self {
-            directory,
-            _lock,
-            time,
-            mut name,
-            parts,
-            services,
-            left_out,
-            missing,
-            files,
-            leaves_out_files,
-            is_restore_pending,
-            is_one_moment,
-            new_bytes,
-        } = self;
-        assert!(!parts.is_empty(), "a backup has its origin");
-        CHUNK_DIRECTORIES.iter().try_for_each(|it| sync_directory(&directory.path().join(it)))?;
-        let manifest = Manifest {
-            time,
-            cluster,
-            parts,
-            services,
-            left_out,
-            missing,
-            files,
-            leaves_out_files,
-            is_restore_pending,
-            is_one_moment,
+        let earlier = self.directory.survey(scope)?;
+        // Backups that are written at the same time must not have the same names for their chunks.
+        let step = u32::from_le_bytes(*random().first_chunk().expect("there are 32 bytes"));
+        let sequence = self.directory.highest_sequence()?.saturating_add(u64::from(step) + 1);
+        let chunks = earlier.files.keys().filter_map(|object| match object {
+            Object::Chunk { id, .. } => Some(*id),
+            Object::Point(_) => None,
+        });
+        let survey = Survey {
+            sequence,
+            time_ms: machine_time_ms(),
+            files_point: earlier.files_point.map(|point| point.object()).unwrap_or_default(),
+            intact: chunks.take(scope.chunks_max.try_into().unwrap_or(usize::MAX)).collect(),
         };
-        let text = manifest.encode(Labels::Uniform);
-        if text.len() as u64 > manifest_bytes_max {
-            return Err(BackupError::TooLarge { path: directory.manifest_path(&name) });
+        *self.open.lock() = Some(OpenBackup {
+            _lock: lock,
+            cluster: scope.cluster,
+            sequence,
+            sums: earlier.files,
+            contents: Contents::default(),
+            new_bytes: 0,
+        });
+        Ok(survey)
+    }
+
+    /// Frees the space of interrupted backups, unless a backup is being written. Failures do no harm.
+    fn remove_left_over(&self) {
+        let Ok(_lock) = RemoveLock::acquire(self.path()) else { return };
+        for path in self.directory.left_over().unwrap_or_default() {
+            self.directory.note_progress();
+            _ = fs::remove_file(path);
         }
-        // Another backup may have been begun in the same second.
-        while !create(&directory, &directory.manifest_path(&name), &text)? {
+    }
+
+    fn put(&self, object: Object, content: &[u8]) -> Result<(), BackupError> {
+        // So it never replaces a file of another backup.
+        if object.sequence() != self.with_open(|open| Ok(open.sequence))? {
+            return Err(UNEXPECTED);
+        }
+        let path = self.path().join(object.path());
+        let file = prepare(path.parent().expect("an object is in a folder"), content)?;
+        file.persist(&path).map_err(|error| io_error("name", path)(error.error))?;
+        let sum = Sum::of(content);
+        self.with_open(|open| {
+            open.sums.insert(object, sum);
+            open.new_bytes += content.len() as u64;
+            Ok(())
+        })
+    }
+
+    fn finish(&self, manifest: Manifest, read: ObjectsRead) -> Result<(), BackupError> {
+        let mut open = self.open.lock().take().ok_or(UNEXPECTED)?;
+        let point = manifest.point.ok_or(UNEXPECTED)?;
+        open.add(Section::Point, Object::Point(point.name))?;
+        let folder = self.folder(open.cluster);
+        FOLDERS.iter().try_for_each(|name| sync_directory(&folder.join(name)))?;
+        folder.ancestors().take(3).try_for_each(sync_directory)?;
+
+        let text = open.contents.encode_after(&manifest);
+        let mut name = name::after(name::newest(&self.directory.list()?), &manifest.time);
+        // Another backup may end in the same second.
+        while !self.create(&self.directory.manifest_path(&name), &text)? {
             name = name::after(Some(&name), &manifest.time);
         }
-        sync_with_parent(directory.path())?;
-        Ok((
-            Backup { directory: directory.path().to_owned(), name, manifest, point: None },
-            new_bytes,
-        ))
+        sync_with_parent(self.path())?;
+        *self.created.lock() = Some(Created { name, manifest, new_bytes: open.new_bytes, read });
+        Ok(())
+    }
+
+    /// Writes a file, unless there is one at this path. Returns whether it did.
+    fn create(&self, path: &Path, text: &str) -> Result<bool, BackupError> {
+        match prepare(self.path(), text.as_bytes())?.persist_noclobber(path) {
+            Ok(_) => Ok(true),
+            Err(error) if error.error.kind() == io::ErrorKind::AlreadyExists => Ok(false),
+            Err(error) => Err(io_error("name", path)(error.error)),
+        }
     }
 }
 
-/// Writes a file, unless there is one at this path. Returns whether it did.
-fn create(directory: &BackupDirectory, path: &Path, text: &str) -> Result<bool, BackupError> {
-    match prepare(directory.path(), text.as_bytes())?.persist_noclobber(path) {
-        Ok(_) => Ok(true),
-        Err(error) if error.error.kind() == io::ErrorKind::AlreadyExists => Ok(false),
-        Err(error) => Err(io_error("name", path)(error.error)),
+impl OpenBackup {
+    fn keep(&mut self, section: Section, chunks: Vec<ChunkId>) -> Result<(), BackupError> {
+        let cluster = self.cluster;
+        chunks.into_iter().try_for_each(|id| self.add(section, Object::Chunk { cluster, id }))
+    }
+
+    fn add(&mut self, section: Section, object: Object) -> Result<(), BackupError> {
+        let sum = *self.sums.get(&object).ok_or(UNEXPECTED)?;
+        self.contents.0.entry(section).or_default().push((object, sum));
+        Ok(())
+    }
+}
+
+/// For a point that is written on the directory's own machine.
+impl Link for DirectoryWriter {
+    fn send(&self, request: Request) -> Pending<Option<Bytes>> {
+        let response = self.serve(request);
+        Pending::new(|| response)
+    }
+
+    fn location(&self) -> PathBuf {
+        self.path().join(REPOSITORY_DIRECTORY)
     }
 }
 
@@ -313,59 +233,4 @@ fn sync_with_parent(directory: &Path) -> Result<(), BackupError> {
         let _ = sync_directory(parent);
     }
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use std::fs;
-    use std::num::NonZero;
-    use std::time::SystemTime;
-
-    fn begin(directory: &BackupDirectory) -> BackupWriter {
-        let mut writer = directory.begin().unwrap();
-        writer.part().finish(Source { group: 1, applied: 1, revision: 1 }, None, &[]).unwrap();
-        writer
-    }
-
-    fn back_up(directory: &BackupDirectory) -> String {
-        begin(directory).finish(Cluster::default()).unwrap().0.name
-    }
-
-    #[test]
-    fn a_backup_that_could_not_be_read_is_not_completed() {
-        let root = tempfile::tempdir().unwrap();
-        let directory = BackupDirectory::at(root.path());
-        let refused = begin(&directory).finish_within(100, Cluster::default());
-        assert!(matches!(refused, Err(BackupError::TooLarge { .. })), "{refused:?}");
-        assert!(directory.list().unwrap().is_empty());
-    }
-
-    #[test]
-    fn a_backup_of_a_clock_that_was_ahead_does_not_outlive_later_ones() {
-        let root = tempfile::tempdir().unwrap();
-        let directory = BackupDirectory::at(root.path());
-        let [made, ahead] =
-            [&back_up(&directory), "2999-01-01T00-00-00Z"].map(|it| directory.manifest_path(it));
-        fs::rename(made, ahead).unwrap();
-        let later = [back_up(&directory), back_up(&directory)];
-        assert_eq!(directory.newest_cluster().unwrap().name, later[1]);
-        directory.remove_old(NonZero::new(2).unwrap()).unwrap();
-        assert_eq!(directory.list().unwrap(), later);
-    }
-
-    #[test]
-    fn an_unfinished_file_is_removed_once_no_backup_runs_whatever_its_age() {
-        let root = tempfile::tempdir().unwrap();
-        let directory = BackupDirectory::at(root.path());
-        let running = begin(&directory);
-        let old = prepare(root.path(), b"old").unwrap();
-        old.as_file().set_modified(SystemTime::UNIX_EPOCH).unwrap();
-        let new = prepare(&root.path().join(FIRST_PART_DIRECTORY), b"new").unwrap();
-        back_up(&directory);
-        assert!(old.path().exists() && new.path().exists());
-        drop(running);
-        back_up(&directory);
-        assert!(!old.path().exists() && !new.path().exists());
-    }
 }

@@ -45,6 +45,7 @@ mod service;
 mod service_groups;
 mod settings;
 mod sizes;
+mod skipped;
 mod slots;
 mod steps;
 
@@ -77,6 +78,7 @@ pub use service::{
 pub use service_groups::{LabelledGroup, ServiceGroups, unknown_service};
 pub use settings::{SECRET_SETTINGS_PREFIX, Settings};
 pub use sizes::{group_size, group_sizes, note_size};
+pub use skipped::Skipped;
 pub use slots::{SLOTS, SLOTS_MOVING_MAX, Slot, SlotTable};
 pub use steps::{
     Step, WantedMember, keeps_copies, keeps_quorum, learners_vote, next_demotion, next_step,

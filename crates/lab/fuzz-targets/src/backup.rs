@@ -86,5 +86,5 @@ fn seeds_of(directory: &Path) -> Vec<Vec<u8>> {
 }
 
 fn sha256(bytes: &[u8]) -> String {
-    digest(&SHA256, bytes).as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(digest(&SHA256, bytes))
 }

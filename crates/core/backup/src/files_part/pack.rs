@@ -4,7 +4,7 @@ use super::record::{Content, Extent, first_bytes};
 use super::{BlobId, FileRecord, OWN_CHUNK_BYTES, SHARED_CHUNK_BYTES};
 use crate::{BackupError, ChunkName, Record};
 use bytes::Bytes;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::mem::take;
 
 /// The memory of the records that wait for a shared chunk, in bytes. Beyond it, the chunk is written though it is small.
@@ -62,8 +62,6 @@ pub(crate) struct Packer {
     /// The stored bytes of the current object, and those that follow them.
     extents: Vec<Extent>,
     buffer: Vec<u8>,
-    /// The lengths that the next chunks of the current object get.
-    cuts: VecDeque<usize>,
     /// The longest record so far of each blob that further records may have.
     blobs: BTreeMap<BlobId, Place>,
     blobs_memory_bytes: usize,
@@ -74,16 +72,6 @@ impl Packer {
     pub(crate) fn begin_object(&mut self, extents: Vec<Extent>) {
         self.extents = extents;
         self.buffer.clear();
-        self.cuts.clear();
-    }
-
-    /// Cuts the current object as a shorter version of it was cut. Chunks are named by their content, so the two share all that is
-    /// equal.
-    pub(crate) fn cut_like(&mut self, shorter: &[Extent]) {
-        let is_whole_chunk = |extent: &&Extent| u64::from(extent.length) == extent.chunk.length();
-        let lengths =
-            shorter.iter().take_while(is_whole_chunk).map(|extent| extent.length as usize);
-        self.cuts = lengths.map(|length| length.clamp(1, OWN_CHUNK_BYTES)).collect();
     }
 
     /// Has it remember where the bytes of a blob go, for further records.
@@ -133,20 +121,6 @@ impl Packer {
         }
     }
 
-    /// Ends the current object without a record. Further records can still have the bytes that it has got.
-    pub(crate) fn break_off(
-        &mut self,
-        sink: &mut dyn Sink,
-        blob: BlobId,
-    ) -> Result<(), BackupError> {
-        if self.blobs.contains_key(&blob) && !self.buffer.is_empty() {
-            self.end_chunk(sink)?;
-        }
-        let extents = take(&mut self.extents);
-        self.remember(blob, Place::Stored(extents));
-        Ok(())
-    }
-
     fn remember(&mut self, blob: BlobId, place: Place) {
         let Some(known) = self.blobs.get_mut(&blob) else { return };
         if place.bytes() > known.bytes() {
@@ -161,12 +135,11 @@ impl Packer {
         mut bytes: &[u8],
     ) -> Result<(), BackupError> {
         while !bytes.is_empty() {
-            let chunk_bytes = self.cuts.front().copied().unwrap_or(OWN_CHUNK_BYTES);
-            let (taken, rest) = bytes.split_at(bytes.len().min(chunk_bytes - self.buffer.len()));
+            let (taken, rest) =
+                bytes.split_at(bytes.len().min(OWN_CHUNK_BYTES - self.buffer.len()));
             self.buffer.extend_from_slice(taken);
             bytes = rest;
-            if self.buffer.len() == chunk_bytes {
-                self.cuts.pop_front();
+            if self.buffer.len() == OWN_CHUNK_BYTES {
                 self.end_chunk(sink)?;
             }
         }

@@ -7,7 +7,6 @@ use crate::repository::{OpenPoint, Prefetcher};
 use crate::{Backup, BackupError, ChunkName, Verifier};
 use bytes::Bytes;
 use std::collections::{BTreeSet, VecDeque};
-use std::path::PathBuf;
 
 /// The number of chunks that a reader keeps after it has read a part of them. Neighbouring objects are spread over the chunks of
 /// as many backups as have added some of them.
@@ -19,7 +18,7 @@ const CACHED_BYTES_MAX: usize = 128 << 20;
 /// Reads the bytes of objects. It is fastest in the order of their records.
 #[derive(Debug)]
 pub struct FileBytes {
-    directory: PathBuf,
+    backup: Backup,
     in_store: Option<Prefetcher>,
     /// The most recently used one first.
     cached: VecDeque<(ChunkName, Bytes)>,
@@ -34,7 +33,7 @@ pub struct FilesDamage {
 }
 
 impl FilesDamage {
-    fn in_store(point: &OpenPoint, is_wanted: &dyn Fn(&[u8]) -> bool) -> Self {
+    fn of_point(point: &OpenPoint, is_wanted: &dyn Fn(&[u8]) -> bool) -> Self {
         let (mut damage, mut chunks) = (Self::default(), BTreeSet::new());
         for record in point.file_records() {
             match record {
@@ -79,9 +78,10 @@ impl Backup {
     /// A reader that fetches the bytes of the wanted objects ahead. Read exactly these, in the order of their records, but
     /// no [repeated](super::RepeatedBlobs) ones.
     pub fn bytes_of_files(&self, is_wanted: impl Fn(&FileRecord) -> bool) -> FileBytes {
+        let in_store = self.point.as_ref().filter(|_| self.is_in_store());
         FileBytes {
-            directory: self.directory.clone(),
-            in_store: self.point.as_ref().map(|point| point.plan_files(&is_wanted)),
+            backup: self.clone(),
+            in_store: in_store.map(|point| point.plan_files(&is_wanted)),
             cached: VecDeque::new(),
         }
     }
@@ -115,7 +115,10 @@ impl FileBytes {
         let at = self.cached.iter().position(|(name, _)| *name == extent.chunk);
         let content = match at.and_then(|at| self.cached.remove(at)) {
             Some((_, content)) => content,
-            None => read_chunk(&self.directory, &extent.chunk)?.into(),
+            None => match &self.backup.point {
+                Some(point) => point.chunk(extent.chunk)?,
+                None => read_chunk(&self.backup.directory, &extent.chunk)?.into(),
+            },
         };
         let (offset, length) = (extent.offset as usize, extent.length as usize);
         if length < content.len() {
@@ -139,7 +142,7 @@ impl Verifier {
         is_wanted: impl Fn(&[u8]) -> bool,
     ) -> FilesDamage {
         if let Some(point) = &backup.point {
-            return FilesDamage::in_store(point, &is_wanted);
+            return FilesDamage::of_point(point, &is_wanted);
         }
         let (mut damage, mut records) = (FilesDamage::default(), 0);
         for record in backup.file_records() {

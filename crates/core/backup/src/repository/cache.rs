@@ -7,7 +7,7 @@
 
 use super::RecoveryKey;
 use crate::ChunkName;
-use crate::chunk::{bytes_of, hexadecimal};
+use crate::chunk::bytes_of;
 use crate::files_part::Extent;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
@@ -73,7 +73,7 @@ impl Cache {
     }
 
     fn path(&self, id: &Id) -> PathBuf {
-        self.directory.join(hexadecimal(id))
+        self.directory.join(hex::encode(id))
     }
 
     pub(super) fn has(&self, chunk: &ChunkName) -> bool {

@@ -7,9 +7,11 @@ use super::runs::{Overlay, RunWriter, Table};
 use super::uploads::Uploads;
 use super::{Lineage, Maintained, Maintenance, PointId, PointName, RecoveryKey, Store};
 use crate::{BackupError, ChunkName, FilesPart, Manifest, Record, Source};
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use synod_mvcc::{Inventory, SavedBatches};
+use synod_partitions::TopicId;
 
 /// Once a point has renewed old bases of this size, the others wait for later points. So none is late by much.
 const RENEWED_BYTES_MAX: u64 = 64 << 20;
@@ -82,16 +84,8 @@ impl Chain {
 
         let point =
             newest.map(|name| unless_store_fails(Point::load(&folder, name))).transpose()?;
-        let mut chain = Self {
-            uploads: Uploads::open(folder, sequence, parent)?,
-            parent,
-            last: None,
-            earlier: Groups::default(),
-            batches: BTreeMap::new(),
-            foreign,
-            previous_ms: None,
-            references: Arc::default(),
-        };
+        let mut chain = Self::new(Uploads::open(folder, sequence, parent)?, parent);
+        chain.foreign = foreign;
         match point {
             Some(Ok(point)) if foreign.is_some() => chain.share_chunks_with(&point)?,
             Some(Ok(point)) => {
@@ -104,6 +98,20 @@ impl Chain {
             Some(Err(_)) | None => {}
         }
         Ok(chain)
+    }
+
+    /// A chain whose next point builds on nothing.
+    pub(super) fn new(uploads: Uploads, parent: u64) -> Self {
+        Self {
+            uploads,
+            parent,
+            last: None,
+            earlier: Groups::default(),
+            batches: BTreeMap::new(),
+            foreign: None,
+            previous_ms: None,
+            references: Arc::default(),
+        }
     }
 
     /// Lets the next point share the chunks of its foreign parent. Their names follow from their content, so that is safe.
@@ -129,7 +137,7 @@ impl Chain {
     /// [`BackupError::LaterWriter`] if a point of a later term hides it. [`BackupError::ForeignPoint`] if another copy has
     /// written this far in the same term: the point is then deleted, and the chain is of no further use. The store does not list it, or fails.
     pub fn confirm_newest(&self, own: PointName) -> Result<(), BackupError> {
-        let store = &self.uploads.folder.store;
+        let store = self.uploads.folder.store();
         let since_ms = self.previous_ms.map(|time_ms| time_ms.min(own.time_ms));
         let since_ms = since_ms.map(|time_ms| time_ms.saturating_sub(FOREIGN_CLOCK_LAG_MS_MAX));
         let mut points = store.points_since(own.cluster, since_ms)?;
@@ -173,11 +181,11 @@ impl Chain {
     pub fn begin(&mut self, time_ms: u64) -> Result<PointWriter<'_>, BackupError> {
         self.uploads.begin_attempt();
         if let Some(last) = self.last.as_ref().map(|it| it.0.object())
-            && self.uploads.folder.store.get(&last).wait()?.is_none()
+            && self.uploads.folder.place.get(&last).wait()?.is_none()
         {
             self.forget_all();
             let how = "it was deleted, so the next backup stores everything again".to_owned();
-            return Err(BackupError::Damaged { path: self.uploads.folder.store.path(&last), how });
+            return Err(BackupError::Damaged { path: self.uploads.folder.place.path(&last), how });
         }
         if !self.uploads.folder.damaged().is_empty() {
             self.forget_damaged_tables()?;
@@ -221,9 +229,9 @@ impl Chain {
     /// Prunes and verifies up to the newest point; `None` if there is none. Every later writer must know of that point.
     #[must_use]
     pub fn maintenance(&self) -> Option<Maintenance> {
-        let Folder { store, key, cluster, .. } = &*self.uploads.folder;
+        let folder = &self.uploads.folder;
         Some(Maintenance {
-            folder: Folder::new(store, key, *cluster),
+            folder: Folder::new(folder.store(), &folder.key, folder.cluster),
             newest: self.last.as_ref()?.0,
             references: Arc::clone(&self.references),
         })
@@ -240,7 +248,7 @@ impl Chain {
     fn forget_all(&mut self) {
         (self.last, self.earlier, self.batches) = Default::default();
         self.uploads.known.clear();
-        self.uploads.abandoned.clear();
+        self.uploads.found.clear();
     }
 }
 
@@ -293,6 +301,11 @@ impl PointWriter<'_> {
         self.reread.insert(group);
     }
 
+    /// Has a group saved without the messages of a topic.
+    pub fn skip_topic(&mut self, group: u64, topic: TopicId) {
+        self.groups.skipped_topics.entry(group).or_default().insert(topic);
+    }
+
     /// Whether the point before could not read a group.
     #[must_use]
     pub fn was_stale(&self, group: u64) -> bool {
@@ -304,6 +317,10 @@ impl PointWriter<'_> {
         let state = *self.chain.earlier.states.get(&group)?;
         self.keep_stale(group, &[Kind::History, Kind::Records, Kind::Batches])?;
         self.groups.states.insert(group, state);
+        match self.chain.earlier.skipped_topics.get(&group) {
+            Some(topics) => self.groups.skipped_topics.insert(group, topics.clone()),
+            None => self.groups.skipped_topics.remove(&group),
+        };
         Some(Source { group, applied: state.applied().0, revision: state.revision().0 })
     }
 
@@ -360,7 +377,7 @@ impl PointWriter<'_> {
     pub fn finish(mut self, manifest: Manifest) -> Result<PointName, BackupError> {
         self.await_chunks()?;
         let Self { chain, time_ms, groups, batches, damaged, .. } = self;
-        let Uploads { folder, sequence, written_bytes, known, abandoned, .. } = &mut chain.uploads;
+        let Uploads { folder, sequence, written_bytes, known, found, .. } = &mut chain.uploads;
         let name = PointName {
             cluster: folder.cluster,
             sequence: *sequence,
@@ -370,11 +387,11 @@ impl PointWriter<'_> {
         let point = Point { name, manifest, groups };
         let sealed = folder.key.seal(&name.object(), &point.encode());
         let bytes = sealed.len() as u64;
-        folder.store.put(&name.object(), sealed).wait()?;
+        folder.place.put(&name.object(), sealed).wait()?;
         *written_bytes += bytes;
         // Those that this point does not refer to may be pruned from now on.
         known.clear();
-        abandoned.clear();
+        found.clear();
         if point.groups.stale.is_empty() {
             folder.damaged().retain(|chunk| !damaged.contains(chunk));
         }

@@ -2,14 +2,16 @@
 
 use super::cache::{Cache, Need};
 use super::key::Unreadable;
+use super::place::Place;
 use super::progress::Counters;
 use super::store::Pending;
 use super::{RecoveryKey, Store};
-use crate::chunk::{FILE_DATA_DIRECTORY, hexadecimal};
+use crate::chunk::FILE_DATA_DIRECTORY;
 use crate::{BackupError, ChunkName};
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeSet, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use synod_codec::{DecodeError, Reader, Writer};
 
 /// The requests that are open at a time, to hide the latency of a distant store.
@@ -42,7 +44,7 @@ impl ChunkName {
 /// The backups of one cluster.
 #[derive(Debug)]
 pub(super) struct Folder {
-    pub(super) store: Store,
+    pub(super) place: Place,
     pub(super) key: RecoveryKey,
     pub(super) cluster: u64,
     pub(super) progress: Counters,
@@ -56,8 +58,12 @@ pub(super) struct Download(ChunkName, Option<Pending<Option<Bytes>>>);
 
 impl Folder {
     pub(super) fn new(store: &Store, key: &RecoveryKey, cluster: u64) -> Arc<Self> {
+        Self::at(Place::Store(store.clone()), key, cluster)
+    }
+
+    pub(super) fn at(place: Place, key: &RecoveryKey, cluster: u64) -> Arc<Self> {
         Arc::new(Self {
-            store: store.clone(),
+            place,
             key: key.clone(),
             cluster,
             progress: Counters::default(),
@@ -66,12 +72,16 @@ impl Folder {
         })
     }
 
+    pub(super) fn store(&self) -> &Store {
+        self.place.store().expect("only the points in a store form a chain")
+    }
+
     pub(super) fn set_cache(&self, cache: Option<Cache>) {
-        *lock(&self.cache) = cache;
+        *self.cache.lock() = cache;
     }
 
     pub(super) fn with_cache<T>(&self, work: impl FnOnce(&mut Cache) -> T) -> Option<T> {
-        lock(&self.cache).as_mut().map(work)
+        self.cache.lock().as_mut().map(work)
     }
 
     pub(super) fn chunks_folder(&self) -> String {
@@ -79,18 +89,18 @@ impl Folder {
     }
 
     pub(super) fn object_of(&self, id: &[u8; 32]) -> String {
-        format!("{}/{}", self.chunks_folder(), hexadecimal(id))
+        format!("{}/{}", self.chunks_folder(), hex::encode(id))
     }
 
     /// The chunks that were found damaged or missing.
     pub(super) fn damaged(&self) -> MutexGuard<'_, BTreeSet<ChunkName>> {
-        lock(&self.damaged)
+        self.damaged.lock()
     }
 
     pub(super) fn note_damage(&self, chunk: ChunkName, how: &dyn std::fmt::Display) -> BackupError {
         self.damaged().insert(chunk);
         BackupError::Damaged {
-            path: self.store.path(&self.object_of(chunk.sha256())),
+            path: self.place.path(&self.object_of(chunk.sha256())),
             how: how.to_string(),
         }
     }
@@ -101,7 +111,7 @@ impl Folder {
     }
 
     fn get(&self, chunk: ChunkName) -> Pending<Option<Bytes>> {
-        self.store.get(&self.object_of(chunk.sha256()))
+        self.place.get(&self.object_of(chunk.sha256()))
     }
 
     pub(super) fn receive(&self, download: Download) -> Result<Bytes, BackupError> {
@@ -130,7 +140,7 @@ impl Folder {
 
     /// Decrypts an object that no other one vouches for.
     pub(super) fn open(&self, name: &str, sealed: Bytes) -> Result<Bytes, BackupError> {
-        let path = self.store.path(name);
+        let path = self.place.path(name);
         self.key.open(name, sealed.into()).map(Bytes::from).map_err(|why| match why {
             Unreadable::OtherFormat => BackupError::OtherFormat { path },
             Unreadable::OtherKey(needed) => {
@@ -170,8 +180,4 @@ pub(super) fn unless_store_fails<T>(
         Err(error @ BackupError::Store { .. }) => Err(error),
         other => Ok(other),
     }
-}
-
-pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -9,6 +9,7 @@ use super::index::IndexSink;
 use super::point::{Groups, Kind};
 use super::runs::{Overlay, RunWriter, Table};
 use super::uploads::Uploads;
+use crate::boundary::ends_chunk;
 use crate::files_part::Packer;
 use crate::{BackupError, FileRecord, Source};
 use bytes::Bytes;
@@ -63,6 +64,8 @@ struct Spans {
     /// The partition, the offsets and the last key of `content`.
     open: Option<(PartitionId, Range<i64>, Bytes)>,
     content: Writer,
+    /// Whether the keys of batches decide where chunks end. Points that read all batches then share the chunks that are equal.
+    cuts_by_keys: bool,
 }
 
 impl Spans {
@@ -83,7 +86,13 @@ impl Spans {
             _ => self.end(sink)?,
         }
         self.content.bytes(&key).bytes(&value);
+        let batch_bytes = (key.len() + value.len()) as u64;
+        let is_boundary = self.cuts_by_keys && ends_chunk(&key, batch_bytes, 0);
         self.open = Some((id, offsets, key));
+        if is_boundary {
+            self.end(sink)?;
+            self.packer.flush(sink)?;
+        }
         Ok(())
     }
 
@@ -200,13 +209,19 @@ impl PointWriter<'_> {
                 earlier.filter(|it| !it.is_outgrown() && !self.renews(it)).map(|it| (kind, it)),
             );
         }
+        let skipped_topics = self.groups.skipped_topics.get(&group);
+        if skipped_topics != self.chain.earlier.skipped_topics.get(&group) {
+            tables.remove(&Kind::Records);
+        }
         let request = DeltaRequest {
+            skipped_topics: skipped_topics.cloned().unwrap_or_default(),
             revision: tables.get(&Kind::History).and(state).map(|it| it.revision()),
             applied: tables.get(&Kind::Records).and(state).map(|it| it.applied()),
             batches: saved.clone(),
             takes_inventory: self.inventories.is_some(),
         };
-        let spans = Spans { saved, ..Spans::default() };
+        let cuts_by_keys = self.chain.uploads.folder.place.store().is_none();
+        let spans = Spans { saved, cuts_by_keys, ..Spans::default() };
         Ok((
             Receiver {
                 tables,

@@ -44,6 +44,12 @@ impl FileRecord {
         self.extents().iter().map(|extent| u64::from(extent.length)).sum()
     }
 
+    /// About the memory that it takes, in bytes.
+    #[must_use]
+    pub fn memory_bytes(&self) -> usize {
+        size_of::<Self>() + self.key.len() + self.metadata.len() + size_of_val(self.extents())
+    }
+
     /// Whether an object of this size shares its chunk with others.
     #[must_use]
     pub fn is_small(size: u64) -> bool {
@@ -98,6 +104,11 @@ impl PointWriter<'_> {
 pub struct EarlierFiles(Overlay);
 
 impl EarlierFiles {
+    /// All records, in order.
+    pub fn records(self) -> impl Iterator<Item = Result<FileRecord, BackupError>> {
+        self.0.index()
+    }
+
     /// The record with this key, which must not be lower than the one before.
     ///
     /// # Errors

@@ -1,22 +1,28 @@
 //! The recovery key, and the encryption of everything in a store.
 
-use crate::chunk::{bytes_of, hexadecimal};
+use crate::chunk::bytes_of;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce};
 use ring::hkdf::{HKDF_SHA256, Salt};
 use ring::hmac;
 use ring::rand::{SystemRandom, generate};
 use std::fmt;
+use std::io::Read;
 
-/// The first byte of every object. Backups in directories have the formats below it.
+/// The first byte of every object. Manifests in directories have the other numbers.
 const FORMAT: u8 = 8;
 
 /// The format, the id of the key, and the salt.
 const HEADER_BYTES: usize = 1 + 8 + 32;
 
+/// The most that is decompressed of a point and of a chunk, in bytes. Anyone can seal an object with the public key. A point has
+/// some KiB, and the longest chunks list those of a run, with about 200 MB for a terabyte.
+const POINT_BYTES_MAX: u64 = 256 << 20;
+const CHUNK_BYTES_MAX: usize = 2 << 30;
+
 /// zstd's fastest regular level, which passes over incompressible data quickly.
 const COMPRESSION_LEVEL: i32 = 1;
 
-/// The secret that backups in a store are encrypted with.
+/// The secret that backups are encrypted with.
 #[derive(Clone, PartialEq, Eq)]
 pub struct RecoveryKey(pub [u8; 32]);
 
@@ -34,11 +40,14 @@ impl fmt::Debug for RecoveryKey {
     }
 }
 
-pub(super) fn random() -> [u8; 32] {
+pub(crate) fn random() -> [u8; 32] {
     generate(&SystemRandom::new()).expect("the operating system has random numbers").expose()
 }
 
 impl RecoveryKey {
+    /// Seals a backup that is not encrypted, and that therefore has no secrets.
+    pub(crate) const PUBLIC: Self = Self([0; 32]);
+
     /// Draws a new key.
     #[must_use]
     pub fn generate() -> Self {
@@ -55,7 +64,7 @@ impl RecoveryKey {
     /// The key as people keep it.
     #[must_use]
     pub fn reveal(&self) -> String {
-        self.0.chunks(4).map(hexadecimal).collect::<Vec<_>>().join("-")
+        self.0.chunks(4).map(hex::encode).collect::<Vec<_>>().join("-")
     }
 
     /// Tells keys apart, and is no secret.
@@ -93,7 +102,10 @@ impl RecoveryKey {
     }
 
     pub(super) fn open(&self, name: &str, mut sealed: Vec<u8>) -> Result<Vec<u8>, Unreadable> {
-        zstd::decode_all(self.decrypt(name, &mut sealed)?).map_err(|_| Unreadable::Changed)
+        let decoder = zstd::Decoder::with_buffer(self.decrypt(name, &mut sealed)?);
+        let mut content = Vec::new();
+        let read = decoder.and_then(|it| it.take(POINT_BYTES_MAX).read_to_end(&mut content));
+        read.map(|_| content).map_err(|_| Unreadable::Changed)
     }
 
     /// Opens an object whose content must have a known length. That saves the decoder's window and the copies of a growing
@@ -104,6 +116,9 @@ impl RecoveryKey {
         mut sealed: Vec<u8>,
         length: usize,
     ) -> Result<Vec<u8>, Unreadable> {
+        if length > CHUNK_BYTES_MAX {
+            return Err(Unreadable::Changed);
+        }
         let content = zstd::bulk::decompress(self.decrypt(name, &mut sealed)?, length).ok();
         content.filter(|content| content.len() == length).ok_or(Unreadable::Changed)
     }

@@ -1,15 +1,16 @@
 //! Prunes old points, and finds damage.
 
-use super::chunks::{Folder, lock, unless_store_fails};
+use super::chunks::{Folder, unless_store_fails};
 use super::point::{Listing, Point};
 use super::references::{References, sequence_in};
 use super::runs::DAY_MS;
 use super::{PointName, RecoveryKey, Store};
 use crate::chunk::bytes_of;
 use crate::{BackupError, ChunkName};
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 /// Which points stay. Ages count from the newest point, so backups that have stopped never expire.
 #[derive(Clone, Copy, Debug)]
@@ -87,7 +88,7 @@ impl Maintenance {
         period_ms: u64,
     ) -> Result<Maintained, BackupError> {
         let Self { folder, newest, .. } = self;
-        let Listing { mut valid, mut passed_over } = folder.store.points_of(folder.cluster)?;
+        let Listing { mut valid, mut passed_over } = folder.store().points_of(folder.cluster)?;
         let has_later_writer = valid.last().is_some_and(|point| point.term() > newest.term());
         let is_replaced = passed_over.contains(newest);
         valid.retain(|it| it <= newest);
@@ -110,7 +111,7 @@ impl Maintenance {
             (elapsed_ms.start + moment) / period_ms != (elapsed_ms.end + moment) / period_ms
         };
         let references = self.read_references(&kept, &is_due)?;
-        let stored = folder.store.list(&folder.chunks_folder(), "", |name, size| {
+        let stored = folder.store().list(&folder.chunks_folder(), "", |name, size| {
             Some((bytes_of(name.rsplit('/').next()?)?, size))
         })?;
         let mut stored = BTreeMap::from_iter(stored);
@@ -121,13 +122,13 @@ impl Maintenance {
         if may_prune {
             // In this order: a point counts again once the one that passed over it is gone.
             for points in [passed_over, expired] {
-                folder.store.delete(points.iter().map(PointName::object).collect())?;
+                folder.store().delete(points.iter().map(PointName::object).collect())?;
             }
             let judged = references.unknown_through + 1..=newest.sequence;
             let garbage = stored.extract_if(.., |id, _| {
                 judged.contains(&sequence_in(id)) && !references.chunks.contains_key(id)
             });
-            folder.store.delete(garbage.map(|(id, _)| folder.object_of(&id)).collect())?;
+            folder.store().delete(garbage.map(|(id, _)| folder.object_of(&id)).collect())?;
         }
         let remaining = if may_prune { kept } else { valid };
         found.has_later_writer = has_later_writer;
@@ -135,7 +136,7 @@ impl Maintenance {
         found.oldest_ms = remaining.first().map_or(0, |point| point.time_ms);
         found.stored_bytes = stored.values().sum();
         if found.damaged_objects == 0 {
-            *lock(&self.references) = Some(references);
+            *self.references.lock() = Some(references);
         }
         Ok(found)
     }
@@ -146,7 +147,7 @@ impl Maintenance {
         kept: &[PointName],
         is_due: &dyn Fn(u64) -> bool,
     ) -> Result<References, BackupError> {
-        let known = lock(&self.references).take();
+        let known = self.references.lock().take();
         let known = known.filter(|known| known.read_through <= self.newest.sequence);
         let mut references = known.unwrap_or_default();
         let read_through = references.read_through;

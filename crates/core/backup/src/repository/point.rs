@@ -7,10 +7,11 @@ use crate::manifest_text::Labels;
 use crate::{BackupError, Manifest};
 use bytes::Bytes;
 use jiff::Timestamp;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use synod_codec::{DecodeError, Reader, Writer};
 use synod_mvcc::SnapshotState;
+use synod_partitions::TopicId;
 
 /// What a listing of the store tells of a point. It is shown as its time, such as `2026-12-31T11-34-21.123Z`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -41,11 +42,11 @@ impl PointName {
         (self.sequence >> 32) as u32
     }
 
-    pub(super) fn object(&self) -> String {
+    pub(crate) fn object(&self) -> String {
         format!("{:016x}/points/{self}_{:x}_{:x}", self.cluster, self.sequence, self.parent)
     }
 
-    fn of_object(object: &str) -> Option<Self> {
+    pub(crate) fn of_object(object: &str) -> Option<Self> {
         let number = |digits| u64::from_str_radix(digits, 16).ok();
         let [cluster, _, date, time, sequence, parent] =
             object.split(['/', 'T', '_']).collect::<Vec<_>>()[..]
@@ -142,6 +143,8 @@ pub(super) struct Groups {
     pub(super) states: BTreeMap<u64, SnapshotState>,
     /// The groups that could not be read, each with the time of the older state that the point has instead.
     pub(super) stale: BTreeMap<u64, u64>,
+    /// The groups whose records lack the messages of some topics, each with those.
+    pub(super) skipped_topics: BTreeMap<u64, BTreeSet<TopicId>>,
 }
 
 impl Groups {
@@ -175,14 +178,18 @@ impl Point {
 
     pub(super) fn load(folder: &Folder, name: PointName) -> Result<Self, BackupError> {
         let object = name.object();
-        let sealed = folder.store.get(&object).wait()?;
-        let sealed =
-            sealed.ok_or_else(|| BackupError::NotFound { path: folder.store.path(&object) })?;
+        let sealed = folder.place.get(&object).wait()?;
+        let path = folder.place.path(&object);
+        let sealed = sealed.ok_or_else(|| match folder.place.store() {
+            Some(_) => BackupError::NotFound { path },
+            None => BackupError::Damaged { path, how: "it is missing".to_owned() },
+        })?;
         Ok(Self::decode(name, folder.open(&object, sealed)?)?)
     }
 
     pub(super) fn encode(&self) -> Bytes {
-        let (mut out, Groups { tables, states, stale }) = (Writer::new(), &self.groups);
+        let (mut out, Groups { tables, states, stale, skipped_topics }) =
+            (Writer::new(), &self.groups);
         out.string(&self.manifest.encode(Labels::Uniform)).varint(tables.len() as u64);
         tables
             .iter()
@@ -191,6 +198,9 @@ impl Point {
         states.iter().for_each(|(group, state)| state.write(out.varint(*group)));
         out.varint(stale.len() as u64);
         stale.iter().for_each(|(group, time_ms)| _ = out.varint(*group).varint(*time_ms));
+        for (group, topics) in skipped_topics {
+            topics.iter().for_each(|topic| _ = out.varint(*group).raw(&topic.0));
+        }
         out.into_bytes()
     }
 
@@ -210,6 +220,11 @@ impl Point {
         for _ in 0..input.count("stale groups")? {
             groups.stale.insert(input.varint()?, input.varint()?);
         }
-        input.finish().map(|()| Self { name, manifest, groups })
+        while input.remaining() > 0 {
+            let group = input.varint()?;
+            let topic = input.take(16)?.as_ref().try_into().expect("16 bytes were taken");
+            groups.skipped_topics.entry(group).or_default().insert(TopicId(topic));
+        }
+        Ok(Self { name, manifest, groups })
     }
 }

@@ -1,19 +1,25 @@
-//! Chooses a point, and reads it like a backup in a directory.
+//! Chooses a point, and reads it as a [`Backup`].
 
 use super::cache::Cache;
 use super::chunks::Folder;
 use super::group::{Needed, add_span};
+use super::link::Link;
+use super::place::Place;
 use super::point::{FILES, Groups, Kind, Point, utc_ms};
 use super::prefetch::{Prefetcher, Repeats};
 use super::runs::{Overlay, decode_all};
 use super::{PointName, RecoveryKey, RestoreProgress, Store};
 use crate::read::{Wanted, or_error};
-use crate::{Backup, BackupError, ChunkName, FileRecord, Record, RepeatedBlobs};
+use crate::{
+    Backup, BackupDirectory, BackupError, ChunkName, FileRecord, Manifest, Record, RepeatedBlobs,
+};
+use bytes::Bytes;
 use std::collections::{BTreeSet, VecDeque};
 use std::path::Path;
 use std::sync::Arc;
 use synod_codec::DecodeError;
 use synod_mvcc::SavedBatches;
+use synod_partitions::TopicId;
 
 /// Which point is wanted.
 #[derive(Clone, Copy, Debug)]
@@ -84,19 +90,24 @@ impl Backup {
     /// Whether it is in a store, not in a directory.
     #[must_use]
     pub fn is_in_store(&self) -> bool {
-        self.point.is_some()
+        self.folder_in_store().is_some()
+    }
+
+    fn folder_in_store(&self) -> Option<&Folder> {
+        let folder = &*self.point.as_ref()?.folder;
+        folder.place.store().map(|_| folder)
     }
 
     /// Lets reads wait for minutes while its store fails.
     pub fn be_patient(&self) {
-        self.point.iter().for_each(|point| point.folder.store.be_patient());
+        self.folder_in_store().into_iter().for_each(|folder| folder.store().be_patient());
     }
 
     /// Keeps what it downloads in an existing directory instead of a temporary one, and uses what is there. It leaves
     /// `reserve_bytes` of that disk free.
     pub fn cache_in(&self, directory: &Path, reserve_bytes: u64) {
-        if let Some(point) = &self.point {
-            point.folder.set_cache(Some(Cache::open(directory, reserve_bytes)));
+        if let Some(folder) = self.folder_in_store() {
+            folder.set_cache(Some(Cache::open(directory, reserve_bytes)));
         }
     }
 
@@ -105,14 +116,15 @@ impl Backup {
     /// # Errors
     /// The store fails. Damage is left for the restore to report.
     pub fn restore_size(&self) -> Result<Option<RestoreSize>, BackupError> {
-        self.point.as_ref().map(|point| point.restore_size()).transpose()
+        let point = self.point.as_ref().filter(|_| self.is_in_store());
+        point.map(|point| point.restore_size()).transpose()
     }
 
     /// How far the reading of about `total_bytes` has come; `None` for a backup in a directory.
     #[must_use]
     pub fn progress(&self, total_bytes: u64) -> Option<RestoreProgress> {
-        let folder = &self.point.as_ref()?.folder;
-        Some(folder.progress.of(total_bytes, folder.store.last_cause()))
+        let folder = self.folder_in_store()?;
+        Some(folder.progress.of(total_bytes, folder.store().last_cause()))
     }
 
     /// The cluster's own keys and settings. Only an encrypted backup has any.
@@ -129,8 +141,24 @@ impl Backup {
     /// They cannot be read.
     pub fn newest_secrets(&self) -> Result<Vec<Record>, BackupError> {
         let Some(point) = &self.point else { return Ok(Vec::new()) };
-        let Folder { store, key, cluster, .. } = &*point.folder;
-        store.choose(key, Choice::OfCluster { cluster: *cluster, at_ms: u64::MAX })?.secrets()
+        let Folder { place, key, cluster, .. } = &*point.folder;
+        let newest = match place.store() {
+            Some(store) => {
+                store.choose(key, Choice::OfCluster { cluster: *cluster, at_ms: u64::MAX })
+            }
+            None => {
+                let directory = BackupDirectory::at(&self.directory).with_key(Some(key.clone()));
+                directory.newest_with_secrets(*cluster)
+            }
+        };
+        newest?.secrets()
+    }
+
+    /// Whether it leaves out the messages of a topic. A group that could not be read may do so although the manifest does not.
+    #[must_use]
+    pub fn skips_topic(&self, topic: TopicId) -> bool {
+        let mut groups = self.point.iter().flat_map(|point| point.groups.skipped_topics.values());
+        groups.any(|skipped| skipped.contains(&topic))
     }
 
     /// What could not be read for this backup, each with the time of the older state that it has instead.
@@ -152,6 +180,32 @@ pub(crate) struct OpenPoint {
 }
 
 impl OpenPoint {
+    /// Opens the point that a manifest in a directory names. Nothing protects that manifest, so it must equal the point's own.
+    pub(crate) fn in_directory(
+        link: Arc<dyn Link>,
+        key: &RecoveryKey,
+        name: PointName,
+        listed: &Manifest,
+    ) -> Result<Option<Self>, BackupError> {
+        let folder = Folder::at(Place::Directory(link), key, name.cluster);
+        let point = match Point::load(&folder, name) {
+            // The manifest has named the key and the format.
+            Err(BackupError::OtherKey { path, .. } | BackupError::OtherFormat { path }) => {
+                return Err(BackupError::Damaged {
+                    path,
+                    how: "its bytes were changed".to_owned(),
+                });
+            }
+            point => point?,
+        };
+        let is_equal = point.manifest == Manifest { point: None, ..listed.clone() };
+        Ok(is_equal.then_some(Self { folder, groups: point.groups }))
+    }
+
+    pub(crate) fn chunk(&self, chunk: ChunkName) -> Result<Bytes, BackupError> {
+        self.folder.receive(self.folder.request(chunk))
+    }
+
     /// The records of a snapshot of a group. It reads only the spans whose keys are wanted.
     pub(crate) fn records(
         self: Arc<Self>,

@@ -30,7 +30,7 @@ pub(super) struct References {
     pub(super) unreadable: BTreeSet<u64>,
 }
 
-pub(super) fn sequence_in(id: &[u8; 32]) -> u64 {
+pub(crate) fn sequence_in(id: &[u8; 32]) -> u64 {
     u64::from_be_bytes(*id.first_chunk().expect("a name has 32 bytes"))
 }
 

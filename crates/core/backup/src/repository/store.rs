@@ -9,9 +9,10 @@ use object_store::aws::{AmazonS3Builder, Checksum};
 use object_store::path::Path;
 use object_store::prefix::PrefixStore;
 use object_store::{Certificate, ClientOptions, ObjectStore, ObjectStoreExt, RetryConfig};
+use parking_lot::Mutex;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, mpsc};
+use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 use synod_tls::fallback_authorities;
 use tokio::runtime::{Builder, Handle, Runtime};
@@ -167,7 +168,7 @@ impl Patience {
         loop {
             let result = request().await;
             let cause = result.as_ref().err().map(|failure| failure.cause.clone());
-            *self.last_cause.lock().unwrap_or_else(PoisonError::into_inner) = cause;
+            *self.last_cause.lock() = cause;
             let Err(Failure { cause, is_denied }) = result else {
                 return result.map_err(|failure| failure.cause);
             };
@@ -183,7 +184,7 @@ struct Thread(Mutex<Option<Runtime>>);
 
 impl Thread {
     fn end(&self) {
-        let runtime = self.0.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let runtime = self.0.lock().take();
         runtime.into_iter().for_each(Runtime::shutdown_background);
     }
 }
@@ -195,22 +196,26 @@ impl Drop for Thread {
 }
 
 /// A request that has begun.
-#[derive(Debug)]
-pub(super) struct Pending<T> {
-    result: mpsc::Receiver<Result<T, String>>,
-    operation: &'static str,
-    path: PathBuf,
-}
+pub struct Pending<T>(Box<dyn FnOnce() -> Result<T, BackupError> + Send>);
 
 impl<T> Pending<T> {
-    pub(super) fn wait(self) -> Result<T, BackupError> {
-        let result =
-            self.result.recv().unwrap_or_else(|_| Err("the request was cancelled".to_owned()));
-        result.map_err(|cause| BackupError::Store {
-            operation: self.operation,
-            path: self.path,
-            cause,
-        })
+    /// `wait` blocks until the request has its result.
+    pub fn new(wait: impl FnOnce() -> Result<T, BackupError> + Send + 'static) -> Self {
+        Self(Box::new(wait))
+    }
+
+    /// Waits for the result.
+    ///
+    /// # Errors
+    /// The request has failed.
+    pub fn wait(self) -> Result<T, BackupError> {
+        self.0()
+    }
+}
+
+impl<T> std::fmt::Debug for Pending<T> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Pending")
     }
 }
 
@@ -268,7 +273,7 @@ impl Store {
 
     /// The error of the last read, if it has failed.
     pub(super) fn last_cause(&self) -> Option<String> {
-        self.patience.last_cause.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.patience.last_cause.lock().clone()
     }
 
     /// `s3://BUCKET/PREFIX`.
@@ -283,7 +288,7 @@ impl Store {
     /// The store refuses to write, read or delete it.
     pub fn probe<T>(&self, look: impl FnOnce(&str) -> T) -> Result<T, BackupError> {
         let content = super::key::random();
-        let name = format!("probe-{}", crate::chunk::hexadecimal(&content[..8]));
+        let name = format!("probe-{}", hex::encode(&content[..8]));
         self.put(&name, content.to_vec()).wait()?;
         let (read, seen) = (self.get(&name).wait(), look(&name));
         self.delete(vec![name.clone()])?;
@@ -401,7 +406,12 @@ impl Store {
     ) -> Pending<T> {
         let (sender, result) = mpsc::channel();
         self.handle.spawn(async move { drop(sender.send(request.await)) });
-        Pending { result, operation, path: self.path(name) }
+        let path = self.path(name);
+        Pending::new(move || {
+            let cancelled = |_| Err("the request was cancelled".to_owned());
+            let result = result.recv().unwrap_or_else(cancelled);
+            result.map_err(|cause| BackupError::Store { operation, path, cause })
+        })
     }
 }
 

@@ -1,6 +1,7 @@
 //! Writes chunks side by side, each content once.
 
 use super::chunks::{Folder, REQUEST_BYTES_MAX, REQUESTS_MAX};
+use super::link::ChunkId;
 use super::references::sequence_in;
 use super::store::Pending;
 use crate::chunk::bytes_of;
@@ -14,8 +15,8 @@ pub(super) struct Uploads {
     pub(super) sequence: u64,
     /// The chunks that the point may refer to, by their digests.
     pub(super) known: BTreeMap<[u8; 24], ChunkName>,
-    /// The sequences of the chunks that earlier writers have stored for no point, by their digests.
-    pub(super) abandoned: BTreeMap<[u8; 24], u64>,
+    /// The sequences of further chunks that it may refer to, by their digests. Their lengths are unknown.
+    pub(super) found: BTreeMap<[u8; 24], u64>,
     /// What the store has taken in this attempt.
     pub(super) written_bytes: u64,
     open: VecDeque<(ChunkName, u64, Pending<()>)>,
@@ -28,22 +29,27 @@ impl Uploads {
         sequence: u64,
         newest: u64,
     ) -> Result<Self, BackupError> {
-        let ids =
-            folder.store.list(&folder.chunks_folder(), &format!("{newest:016x}g"), |name, _| {
-                bytes_of(name.rsplit('/').next()?)
-            })?;
-        let later = ids.iter().filter(|id| (newest + 1..sequence).contains(&sequence_in(id)));
-        let abandoned = later
-            .map(|id| (*id.last_chunk().expect("a name has 32 bytes"), sequence_in(id)))
-            .collect();
-        Ok(Self {
+        let mut ids = folder.store().list(
+            &folder.chunks_folder(),
+            &format!("{newest:016x}g"),
+            |name, _| bytes_of(name.rsplit('/').next()?),
+        )?;
+        ids.retain(|id| (newest + 1..sequence).contains(&sequence_in(id)));
+        Ok(Self::reusing(folder, sequence, &ids))
+    }
+
+    /// Stores no content again that one of these chunks has.
+    pub(super) fn reusing(folder: Arc<Folder>, sequence: u64, ids: &[ChunkId]) -> Self {
+        let entry =
+            |id: &ChunkId| (*id.last_chunk().expect("a name has 32 bytes"), sequence_in(id));
+        Self {
             folder,
             sequence,
             known: BTreeMap::new(),
-            abandoned,
+            found: ids.iter().map(entry).collect(),
             written_bytes: 0,
             open: VecDeque::new(),
-        })
+        }
     }
 
     pub(super) fn begin_attempt(&mut self) {
@@ -59,7 +65,7 @@ impl Uploads {
         if let Some(known) = self.known.get(&digest).or_else(open) {
             return Ok(*known);
         }
-        if let Some(sequence) = self.abandoned.get(&digest) {
+        if let Some(sequence) = self.found.get(&digest) {
             return Ok(ChunkName::in_store(*sequence, digest, content.len() as u64));
         }
         while self.open.len() >= REQUESTS_MAX
@@ -70,7 +76,7 @@ impl Uploads {
         let chunk = ChunkName::in_store(self.sequence, digest, content.len() as u64);
         let name = self.folder.object_of(chunk.sha256());
         let sealed = self.folder.key.seal(&name, content);
-        self.open.push_back((chunk, sealed.len() as u64, self.folder.store.put(&name, sealed)));
+        self.open.push_back((chunk, sealed.len() as u64, self.folder.place.put(&name, sealed)));
         Ok(chunk)
     }
 

@@ -1,13 +1,10 @@
 //! Directories with backups of several clusters and key spaces.
 
-use super::{files, users};
-use bytes::Bytes;
+use super::writing::{Group, Plan, with_key};
+use super::{damaged, files, flip, keep_one, listed, names};
 use std::fs;
-use std::num::NonZero;
 use std::path::Path;
-use synod_backup::{
-    Backup, BackupDirectory, BackupError, Cluster, KeySpace, Missing, Source, Verifier,
-};
+use synod_backup::{BackupDirectory, BackupError, Cluster, Created};
 
 const KEYS: (u64, &str) = (1, "");
 const ORDERS: (u64, &str) = (17, "orders");
@@ -17,58 +14,52 @@ fn cluster(id: u64) -> Cluster {
     Cluster { id, consensus: Some("paxos".into()), ..Cluster::default() }
 }
 
-/// Writes a backup whose chunks no other has.
-fn write(root: &Path, cluster: Cluster, parts: &[(u64, &str)]) -> Backup {
+/// Writes a backup whose keys no other has.
+fn write(root: &Path, cluster: Cluster, parts: &[(u64, &'static str)]) -> Created {
     write_at(root, cluster, parts, 7)
 }
 
 /// The same of states up to the entry `applied`.
-fn write_at(root: &Path, cluster: Cluster, parts: &[(u64, &str)], applied: u64) -> Backup {
-    let directory = BackupDirectory::at(root);
-    let number = directory.list().unwrap().len();
-    let mut writer = directory.begin().unwrap();
-    for &(group, name) in parts {
-        let mut part = writer.part();
-        part.add(Bytes::from_static(b"key"), format!("{name} {number}").as_bytes()).unwrap();
-        let key_space =
-            (group != 1).then(|| KeySpace { name: name.into(), port: 4001, quota_bytes: 0 });
-        part.finish(Source { group, applied, revision: 6 }, key_space, &users()).unwrap();
-    }
-    if parts == [KEYS] {
-        writer.lacks(Missing { key_space: "orders".into(), reason: "it is down".into() });
-    }
-    writer.finish(cluster).unwrap().0
+fn write_at(root: &Path, cluster: Cluster, parts: &[(u64, &'static str)], applied: u64) -> Created {
+    let number = BackupDirectory::at(root).list().unwrap().len();
+    let group = |&(id, name)| {
+        let mut group = Group::new(id, name);
+        (0..applied).for_each(|_| group.put("key", format!("{name} {number}")));
+        group
+    };
+    let groups: Vec<_> = parts.iter().map(group).collect();
+    Plan { cluster, groups: groups.iter().collect(), ..Plan::default() }.write(root)
 }
 
-fn keep_one(root: &Path) -> Vec<String> {
-    let directory = BackupDirectory::at(root);
-    directory.remove_old(NonZero::<usize>::MIN).unwrap();
-    directory.list().unwrap()
+/// Damages the keys of a group, and not its users, which backups share.
+fn damage(root: &Path, backup: &Created, group: u64) {
+    let files = listed(root, backup, &format!("group {group}"));
+    flip(files.iter().max_by_key(|path| path.metadata().unwrap().len()).unwrap());
 }
 
 #[test]
 fn the_backup_of_a_key_space_is_not_taken_for_that_of_the_cluster() {
     let root = tempfile::tempdir().unwrap();
-    let (root, directory) = (root.path(), BackupDirectory::at(root.path()));
+    let (root, directory) = (root.path(), with_key(root.path()));
     let alone = write(root, cluster(1), &[ORDERS]);
-    assert_eq!(directory.newest_cluster().unwrap().name(), alone.name(), "there is nothing else");
+    assert_eq!(directory.newest_cluster().unwrap().name(), alone.name, "there is nothing else");
     write(root, cluster(1), &[BILLING]);
     assert!(matches!(directory.newest_cluster(), Err(BackupError::SeveralOrigins { .. })));
     let whole = write(root, cluster(1), &[KEYS, ORDERS, BILLING]);
     let team = write(root, cluster(1), &[ORDERS]);
-    assert_eq!(directory.newest_cluster().unwrap().manifest(), whole.manifest());
-    assert_eq!(directory.newest_with("orders").unwrap().name(), team.name());
-    assert_eq!(directory.newest_with("billing").unwrap().name(), whole.name());
+    assert_eq!(*directory.newest_cluster().unwrap().manifest(), whole.manifest);
+    assert_eq!(directory.newest_with("orders").unwrap().name(), team.name);
+    assert_eq!(directory.newest_with("billing").unwrap().name(), whole.name);
     assert!(matches!(directory.newest_with("other"), Err(BackupError::NoKeySpace { .. })));
 }
 
 #[test]
 fn of_several_clusters_only_a_successor_is_chosen() {
     let root = tempfile::tempdir().unwrap();
-    let (root, directory) = (root.path(), BackupDirectory::at(root.path()));
+    let (root, directory) = (root.path(), with_key(root.path()));
     write(root, cluster(1), &[KEYS, ORDERS]);
     let restored = write(root, Cluster { predecessor: Some(1), ..cluster(2) }, &[KEYS, ORDERS]);
-    assert_eq!(directory.newest_cluster().unwrap().name(), restored.name());
+    assert_eq!(directory.newest_cluster().unwrap().name(), restored.name);
     // The first cluster still runs, so the second one is a copy.
     write(root, cluster(1), &[KEYS, ORDERS]);
     assert!(matches!(directory.newest_cluster(), Err(BackupError::SeveralOrigins { .. })));
@@ -80,11 +71,14 @@ fn each_origin_keeps_its_newest_backups() {
     let root = tempfile::tempdir().unwrap();
     let root = root.path();
     let origins = [(1, KEYS), (2, KEYS), (1, BILLING)];
-    let round = || origins.map(|(id, part)| write(root, cluster(id), &[part]).name().to_owned());
+    let round = || origins.map(|(id, part)| write(root, cluster(id), &[part]).name);
     let (_, newest) = (round(), round());
-    fs::write(root.join("notes.manifest"), "not a backup").unwrap();
+    let notes =
+        ["notes.manifest", "repository/0000000000000001/chunks/notes"].map(|it| root.join(it));
+    notes.iter().for_each(|path| fs::write(path, "not a backup").unwrap());
     assert_eq!(keep_one(root), newest);
-    assert!(files(root).contains(&root.join("notes.manifest")));
+    assert!(notes.iter().all(|path| files(root).contains(path)));
+    assert!(newest.iter().all(|name| damaged(root, name).is_empty()));
 }
 
 #[test]
@@ -95,43 +89,30 @@ fn the_last_intact_backup_of_a_key_space_or_cluster_stays() {
     let with_orders = write(root, cluster(1), &[KEYS, ORDERS]);
     write(root, cluster(1), &[KEYS]);
     let intact = write(root, cluster(1), &[KEYS]);
-    let damaged = write(root, cluster(1), &[KEYS, ORDERS]);
-    for part in &damaged.manifest().parts {
-        fs::write(root.join(part.chunks[0].path()), "damage").unwrap();
-    }
-    assert_eq!(keep_one(root), [with_orders.name(), intact.name(), damaged.name()]);
-    assert!(Verifier::default().verify(&with_orders).is_empty());
-}
-
-#[test]
-fn a_backup_that_lost_its_whole_manifest_does_not_pass_for_a_smaller_one() {
-    let root = tempfile::tempdir().unwrap();
-    let extract = "2026-12-25T18-56-55Z.backup";
-    fs::copy(Path::new("tests/golden_with_extract").join(extract), root.path().join(extract))
-        .unwrap();
-    let whole = root.path().join(extract).with_extension("manifest");
-    let opened = BackupDirectory::at(root.path()).newest_cluster();
-    assert!(matches!(opened, Err(BackupError::Damaged { path, .. }) if path == whole));
+    let broken = write(root, cluster(1), &[KEYS, ORDERS]);
+    [KEYS, ORDERS].iter().for_each(|(group, _)| damage(root, &broken, *group));
+    assert_eq!(keep_one(root), names([&with_orders, &intact, &broken]));
+    assert!(damaged(root, &with_orders.name).is_empty());
 }
 
 #[test]
 fn a_later_backup_of_an_older_state_does_not_replace_the_newest_state() {
     let root = tempfile::tempdir().unwrap();
-    let (root, directory) = (root.path(), BackupDirectory::at(root.path()));
+    let (root, directory) = (root.path(), with_key(root.path()));
     let newest = write_at(root, cluster(1), &[KEYS, ORDERS], 8);
     let of_stopped_member = write_at(root, cluster(1), &[KEYS, ORDERS], 7);
-    assert_eq!(directory.newest_cluster().unwrap().name(), newest.name());
-    assert_eq!(directory.newest_with("orders").unwrap().name(), newest.name());
-    assert_eq!(keep_one(root), [newest.name(), of_stopped_member.name()]);
+    assert_eq!(directory.newest_cluster().unwrap().name(), newest.name);
+    assert_eq!(directory.newest_with("orders").unwrap().name(), newest.name);
+    assert_eq!(keep_one(root), names([&newest, &of_stopped_member]));
 }
 
 #[test]
 fn a_damaged_backup_stays_if_a_key_space_has_no_other() {
     let root = tempfile::tempdir().unwrap();
     let root = root.path();
-    let damaged = write(root, cluster(1), &[KEYS, ORDERS]);
-    fs::write(root.join(damaged.manifest().parts[1].chunks[0].path()), "damage").unwrap();
+    let broken = write(root, cluster(1), &[KEYS, ORDERS]);
+    damage(root, &broken, ORDERS.0);
     let without = write(root, cluster(1), &[KEYS]);
-    assert_eq!(keep_one(root), [damaged.name(), without.name()]);
-    assert_eq!(Verifier::default().verify(&damaged).len(), 1, "its other chunks stay");
+    assert_eq!(keep_one(root), names([&broken, &without]));
+    assert_eq!(damaged(root, &broken.name).len(), 1, "its other chunks stay");
 }
