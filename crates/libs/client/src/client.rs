@@ -8,9 +8,10 @@ use crate::dial::{Dial, Plain, endpoint, root_cause};
 use crate::error::{Error, Fate, is_overload, is_transport};
 use crate::login::{Login, Token};
 use crate::options::{Options, RETRY_PAUSE, RETRY_PAUSE_MAX};
+use parking_lot::{Mutex, MutexGuard};
 use std::future::Future;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use synod_balance::Policy;
 use tokio::time::{Instant, timeout_at};
@@ -413,7 +414,7 @@ impl Client {
     }
 
     fn balance(&self) -> MutexGuard<'_, Balancer> {
-        self.shared.balance.lock().unwrap_or_else(PoisonError::into_inner)
+        self.shared.balance.lock()
     }
 
     pub(crate) fn options(&self) -> &Options {

@@ -7,17 +7,22 @@ use synod_lock::session::End;
 use tonic::{Code, ConnectError, Status};
 
 /// Why a request has no answer.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Error {
     /// The server refused. Nothing was done, and a retry would fail as well.
+    #[error("refused: {}", .0.message)]
     Refused(Refusal),
     /// No member could take the request. Nothing was done; a retry may succeed.
+    #[error("no member could answer: {0}")]
     Unavailable(String),
     /// The request may have been carried out, or may still be. Read the state before a retry.
+    #[error("it is not known whether it was done: {0}")]
     Unknown(String),
     /// The arguments are invalid. Nothing was sent.
+    #[error("{0}")]
     Invalid(String),
     /// The session or claim that the request depends on has ended.
+    #[error("lost: {0}")]
     Lost(Loss),
 }
 
@@ -51,20 +56,6 @@ impl fmt::Display for Loss {
         })
     }
 }
-
-impl fmt::Display for Error {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Refused(refusal) => write!(f, "refused: {}", refusal.message),
-            Self::Unavailable(text) => write!(f, "no member could answer: {text}"),
-            Self::Unknown(text) => write!(f, "it is not known whether it was done: {text}"),
-            Self::Invalid(text) => f.write_str(text),
-            Self::Lost(loss) => write!(f, "lost: {loss}"),
-        }
-    }
-}
-
-impl std::error::Error for Error {}
 
 /// What is known of a request that failed.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]

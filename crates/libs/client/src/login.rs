@@ -1,8 +1,8 @@
 //! Logs in with a name and a password, and keeps the token that the cluster gives for them.
 
 use crate::error::{Error, Fate};
+use parking_lot::Mutex;
 use std::fmt;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use synod_api::DIAGNOSIS_KEY;
 use synod_api::etcdserverpb::AuthenticateRequest;
@@ -110,8 +110,8 @@ impl Login {
         helps
     }
 
-    fn known(&self) -> std::sync::MutexGuard<'_, Option<Token>> {
-        self.token.lock().unwrap_or_else(PoisonError::into_inner)
+    fn known(&self) -> parking_lot::MutexGuard<'_, Option<Token>> {
+        self.token.lock()
     }
 }
 

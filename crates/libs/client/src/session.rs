@@ -6,8 +6,9 @@ use crate::lease::renew;
 use crate::options::{LOOK_INTERVAL, SessionOptions};
 use crate::{Client, Election, Error, Granted, Kind, Lock, Loss, clock};
 use bytes::Bytes;
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use synod_lock::session::{End, State};
 use tokio::sync::watch;
@@ -51,11 +52,11 @@ impl Client {
     pub async fn session(&self, options: SessionOptions) -> Result<Session, Error> {
         let sent_at = Mutex::new(clock::now());
         let ask = |call: crate::Call| {
-            *lock(&sent_at) = clock::now();
+            *sent_at.lock() = clock::now();
             crate::lease::open(call, options.clone())
         };
         let Granted { lease, ttl_seconds } = self.call(Kind::Repeatable, ask).await?;
-        let sent_at = *lock(&sent_at);
+        let sent_at = *sent_at.lock();
         let ttl = Duration::from_secs(ttl_seconds.max(1).unsigned_abs());
         let machine = synod_lock::Session::opened(sent_at, ttl, options.grace);
         let core = Arc::new(Core {
@@ -87,7 +88,7 @@ impl Session {
     /// recently.
     #[must_use]
     pub fn state(&self) -> State {
-        lock(&self.handle.core.machine).state(clock::now())
+        self.handle.core.machine.lock().state(clock::now())
     }
 
     /// Returns a receiver of state changes, which are reported within a second. A slow reader sees
@@ -100,7 +101,7 @@ impl Session {
     /// Returns how long the session stays safe if no further renewal is acknowledged.
     #[must_use]
     pub fn safe_for(&self) -> Duration {
-        lock(&self.handle.core.machine).safe_until().saturating_sub(clock::now())
+        self.handle.core.machine.lock().safe_until().saturating_sub(clock::now())
     }
 
     /// Waits until the session ends, and returns why.
@@ -137,7 +138,7 @@ impl Session {
 
     /// Records that the cluster reported the lease as gone.
     pub(crate) fn gone(&self) {
-        lock(&self.handle.core.machine).gone(clock::now());
+        self.handle.core.machine.lock().gone(clock::now());
         self.handle.core.publish();
     }
 
@@ -150,24 +151,24 @@ impl Session {
 
     /// Registers a claim. Returns false if this session already claims the key.
     pub(crate) fn begin_claim(&self, key: &Bytes) -> bool {
-        lock(&self.handle.core.claims).insert(key.clone())
+        self.handle.core.claims.lock().insert(key.clone())
     }
 
     pub(crate) fn end_claim(&self, key: &Bytes) {
-        lock(&self.handle.core.claims).remove(key);
+        self.handle.core.claims.lock().remove(key);
     }
 }
 
 impl Core {
     /// Computes the state and notifies receivers if it has changed.
     fn publish(&self) -> State {
-        let state = lock(&self.machine).state(clock::now());
+        let state = self.machine.lock().state(clock::now());
         self.states.send_if_modified(|reported| std::mem::replace(reported, state) != state);
         state
     }
 
     fn close(&self) {
-        lock(&self.machine).close(clock::now());
+        self.machine.lock().close(clock::now());
         self.publish();
     }
 
@@ -181,7 +182,7 @@ impl Core {
 impl Drop for Handle {
     fn drop(&mut self) {
         self.renewing.abort();
-        let over = matches!(lock(&self.core.machine).state(clock::now()), State::Expired(_));
+        let over = matches!(self.core.machine.lock().state(clock::now()), State::Expired(_));
         self.core.close();
         if !over {
             let core = self.core.clone();
@@ -199,7 +200,7 @@ async fn keep_alive(core: Arc<Core>) {
     loop {
         let now = clock::now();
         let (due, wake_at, ttl) = {
-            let mut machine = lock(&core.machine);
+            let mut machine = core.machine.lock();
             (machine.poll(now), machine.wake_at(now), machine.ttl())
         };
         core.publish();
@@ -225,15 +226,11 @@ async fn renew_once(core: Arc<Core>, sent_at: Duration, timeout: Duration) {
     let answer = core.client.call_once(timeout, |call| renew(call, lease)).await;
     // Without an answer, `keep_alive` starts the next attempt in time.
     let Ok(answer) = answer else { return };
-    let mut machine = lock(&core.machine);
+    let mut machine = core.machine.lock();
     match u64::try_from(answer.ttl) {
         Ok(ttl) if ttl > 0 => machine.renewed(sent_at, Duration::from_secs(ttl), clock::now()),
         _ => machine.gone(clock::now()),
     }
     drop(machine);
     core.publish();
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -106,9 +106,9 @@ pub struct EnrollResponse {
     /// The settings that the cluster stores, in the same form. The node follows their changes by itself.
     #[prost(string, repeated, tag = "7")]
     pub shared_settings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// Whether the member that responds has a master key for encrypted objects. The key itself is never sent.
-    #[prost(bool, tag = "8")]
-    pub has_files_key: bool,
+    /// The master keys of encrypted objects, in the form of their file. Empty if the member that responds has none.
+    #[prost(string, tag = "8")]
+    pub files_keys: ::prost::alloc::string::String,
 }
 /// Generated client implementations.
 pub mod setup_client {

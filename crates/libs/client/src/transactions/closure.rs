@@ -6,11 +6,12 @@ use super::{
 };
 use crate::{Compare, Error, KeyValue, Refusal};
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 use pb::operation::Kind;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, RandomState};
 use std::ops::RangeBounds;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tonic::Code;
 
@@ -253,7 +254,7 @@ impl Transaction {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

@@ -2,9 +2,10 @@
 
 use super::{pb, service};
 use crate::{Call, Fate};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use synod_api::outcome;
 use tonic::metadata::MetadataValue;
 use tonic::{Code, Status};
@@ -100,7 +101,7 @@ impl User {
     }
 
     fn known(&self) -> MutexGuard<'_, Option<String>> {
-        self.token.lock().unwrap_or_else(PoisonError::into_inner)
+        self.token.lock()
     }
 }
 

@@ -3,8 +3,9 @@
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
 
 use crate::common::TIMEOUT;
+use parking_lot::Mutex;
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use synod_api::outcome;
 use synod_api::synod::transactions::v1 as pb;
@@ -23,7 +24,7 @@ struct Script(Arc<Mutex<Steps>>);
 
 impl Script {
     fn next<T>(&self, call: &str, respond: impl Fn(bool) -> T) -> Result<Response<T>, Status> {
-        let step = self.0.lock().unwrap().pop_front_if(|(expected, _)| *expected == call);
+        let step = self.0.lock().pop_front_if(|(expected, _)| *expected == call);
         let (_, result) = step.ok_or_else(|| Status::out_of_range(format!("unexpected {call}")))?;
         result.map(|committed| Response::new(respond(committed)))
     }
@@ -93,7 +94,7 @@ async fn commit(commit: Commit, steps: impl Into<Steps>) -> Result<Outcome, Erro
     let transactions =
         connect(Server::builder().add_service(TransactionsServer::new(script.clone())));
     let result = transactions.commit(commit).await.map(|answer| answer.outcome);
-    let left = script.0.lock().unwrap();
+    let left = script.0.lock();
     assert!(left.is_empty(), "{result:?} before {left:?}");
     result
 }

@@ -1,8 +1,9 @@
 //! What a runner does about the points of another copy of its cluster. `synod_backup::repository::Lineage` has the rules.
 
 use crate::limits::FOREIGN_SILENCE_MARGIN;
-use crate::member::{Member, replaced};
+use crate::member::Member;
 use crate::records::Records;
+use crate::waiter::replaced;
 use std::time::Duration;
 use synod_backup::BackupError;
 use synod_backup::repository::{PointName, Store};

@@ -1,5 +1,6 @@
 //! What scheduled backups need from the machine: threads, and the way to the store.
 
+use crate::limits::NICENESS;
 use std::fmt::Debug;
 use std::io;
 use std::pin::{Pin, pin};
@@ -49,6 +50,14 @@ pub(crate) fn block_on<T>(host: &dyn Host, runtime: &Handle, work: impl Future<O
     let mut result = None;
     host.block_on(runtime, pin!(async { result = Some(work.await) }));
     result.expect("the host has waited until the work was done")
+}
+
+/// Lowers the priority of this thread, and of those that it starts. Only Linux has a nice value for each thread.
+pub(crate) fn lower_priority() {
+    if cfg!(target_os = "linux") {
+        // Only latencies depend on it.
+        _ = rustix::process::nice(NICENESS);
+    }
 }
 
 /// A thread with a result. It goes on if this is dropped.

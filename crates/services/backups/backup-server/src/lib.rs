@@ -1,4 +1,6 @@
-//! A node's part in backups. `export.rs` sends states to `synod backup create`. The rest makes scheduled backups, in an S3-compatible store.
+//! A node's part in backups. It writes every backup as a point of [`synod_backup::repository`] (`point/`, `files.rs`).
+//! `directory.rs` writes one for `synod backup create`, which `calls/` sends to that command. The rest makes scheduled backups, in an
+//! S3-compatible store.
 //!
 //! # A scheduled backup
 //! Group 0 has the schedule, the recovery key, and the progress (`records.rs`). The progress names one member as the **runner**, in a
@@ -30,7 +32,9 @@
 //! `tests/backups_in_memory.rs` runs scheduled backups in virtual time, with a [`Host`] whose store is in memory. `synod-backup` tests
 //! the format and the pruning. `tests/backups/` of the system tests runs real clusters and stores.
 
-mod export;
+mod calls;
+pub mod defaults;
+mod directory;
 mod files;
 mod fork;
 mod history;
@@ -48,10 +52,14 @@ mod runner;
 mod running;
 mod schedule_calls;
 mod supervisor;
+mod waiter;
 
+pub use directory::{Encryption, back_up_stopped};
 pub use files::inventory_of_files;
 pub use host::Host;
-pub use point::{ACCESS_KEYS_SECRET, FILES_KEYS_SECRET, cluster_of};
+pub use point::{
+    ACCESS_KEYS_SECRET, FILES_KEYS_SECRET, FilesState, GroupState, KeysState, ServiceState, States,
+};
 pub use records::{RECOVERY_KEY, store_address};
 pub use requests::Error;
 pub use running::add_calls;

@@ -67,16 +67,27 @@ pub(crate) const NOT_ONE_MOMENT_MS_TO_WARN: u64 = 10 * 60 * 1000;
 /// The length of the texts of a rehearsal, in characters. Every point rewrites their record.
 pub(crate) const REHEARSAL_CHARACTERS_MAX: usize = 500;
 
-/// How fast a client must read a backup on average, in bytes per second. Until it has ended, the engine
-/// cannot free the space of compacted history. At this speed, 8 GB take two hours.
-pub(crate) const BACKUP_BYTES_PER_SECOND_MIN: f64 = 1_048_576.0;
-
-/// How often a member that waits for others sends a keep-alive in a backup: well within any client's timeout.
+/// How often a member sends a keep-alive while it has no request for the directory of a backup: well within any client's timeout.
 pub(crate) const BACKUP_KEEP_ALIVE_INTERVAL: Duration = Duration::from_millis(250);
 
-/// How long a client may take between the keys and the files of a backup. It reads the index of its last backup then, which
-/// has gigabytes for tens of millions of objects.
-pub(crate) const BACKUP_INDEX_TIMEOUT: Duration = Duration::from_secs(900);
+/// The most chunks of earlier backups in a directory that a new one uses again: at least 4 TB, or 60 TB of large objects. The
+/// member needs about 100 bytes for each.
+pub(crate) const SURVEYED_CHUNKS_MAX: u64 = 8 << 20;
+
+/// The same for a backup of one key space, which a team may ask for: about 250 GB.
+pub(crate) const KEY_SPACE_CHUNKS_MAX: u64 = 512 << 10;
+
+/// The longest response of a directory, in bytes: a survey of all those chunks.
+pub(crate) const RESPONSE_BYTES_MAX: usize = 33 * SURVEYED_CHUNKS_MAX as usize;
+
+/// The same for a backup of one key space: the list of the chunks of about a terabyte.
+pub(crate) const KEY_SPACE_RESPONSE_BYTES_MAX: usize = 128 << 20;
+
+/// How fast a long response must arrive. Until the backup has ended, the engines cannot free the space of compacted history.
+pub(crate) const RESPONSE_BYTES_PER_SECOND_MIN: f64 = 262_144.0;
+
+/// The memory for the records of renamed objects in a backup to a directory, in bytes: about 200,000 of them.
+pub(crate) const MOVED_OBJECTS_MEMORY_BYTES_MAX: usize = 64 << 20;
 
 /// The longest record of a restored key space, in bytes: more than any entry of a log can write.
 pub(crate) const RESTORED_RECORD_BYTES_MAX: usize = 8 << 20;

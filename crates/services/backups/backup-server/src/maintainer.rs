@@ -13,8 +13,9 @@ use crate::host::Worker;
 use crate::limits::{
     MAINTENANCE_INTERVAL_MS_MAX, MAINTENANCE_RETRY_DELAY_MS, MAINTENANCES_PER_RETENTION,
 };
-use crate::member::{Member, unavailable};
+use crate::member::Member;
 use crate::records::{Records, retention_of};
+use crate::waiter::unavailable;
 use synod_api::synod::backup::v1::BackupSchedule;
 use synod_backup::BackupError;
 use synod_backup::repository::{Chain, Maintained, Retention, Store};

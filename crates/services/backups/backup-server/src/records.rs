@@ -83,7 +83,7 @@ impl Records {
         Self::read(&meta.reader_now()?)
     }
 
-    fn read(meta: &Reader) -> Result<Self, Failure> {
+    pub(crate) fn read(meta: &Reader) -> Result<Self, Failure> {
         let mut records = Self::default();
         for KeyValue { key, value, mod_revision, .. } in with_prefix(meta, PREFIX)? {
             let damaged = || {

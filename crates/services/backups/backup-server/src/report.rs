@@ -113,8 +113,8 @@ impl ScheduledBackups {
         if is_unconfirmed && leader.is_some() {
             problems.raise(MemberProblem {
                 kind: KIND,
-                text: "The cluster was restored, and the original may still run. So its sagas call no service, and wait.".to_owned(),
-                remedy: "If this is the live cluster, run `synod backup schedule` or `synod backup confirm-live`. In a rehearsal, run neither.",
+                text: "The cluster was restored, and the original may still run. So it sends no alerts and no heartbeats, and its sagas may wait.".to_owned(),
+                remedy: "If this is the live cluster, run `synod backup schedule s3://BUCKET/PREFIX`, or `synod backup confirm-live` to do without scheduled backups. In a test, run neither.",
                 ..MemberProblem::default()
             });
         } else {

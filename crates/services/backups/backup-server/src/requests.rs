@@ -13,7 +13,7 @@ use synod_api::synod::backup::v1::{
 };
 use synod_backup::BackupError;
 use synod_backup::repository::{Chain, FoundRetention, RecoveryKey, Store};
-use synod_catalog::Inherited;
+use synod_catalog::{Inherited, Settings, Skipped};
 use synod_files_server::Name;
 use synod_mvcc::Reader;
 use tokio::runtime::Handle;
@@ -79,7 +79,11 @@ impl ScheduledBackups {
                 Default::default();
         }
         let runner = self.meta.members().into_iter().find(|it| it.id == progress.runner);
+        let settings = Settings::read(&self.meta.reader_now()?);
+        let skipped = Skipped::of(&settings.map_err(|error| Failure::Fatal(error.to_string()))?);
         Ok(ScheduleStatus {
+            skipped_buckets: skipped.buckets,
+            skipped_topics: skipped.topics,
             schedule: schedule.store.is_some().then_some(schedule),
             revision,
             progress: Some(progress),
@@ -90,12 +94,15 @@ impl ScheduledBackups {
         })
     }
 
-    /// The retention that a schedule to this store continues.
-    pub async fn stored_retention(&self, address: BackupStore) -> Result<StoredRetention, Error> {
+    /// The retention in this store that a schedule continues: that of the cluster with this id, or else the longest.
+    pub async fn stored_retention(
+        &self,
+        address: BackupStore,
+        cluster: u64,
+    ) -> Result<StoredRetention, Error> {
         let backups = self.clone();
-        let find = move || {
-            backups.host.open_store(store_address(&address))?.find_retention(backups.cluster_id())
-        };
+        let find =
+            move || backups.host.open_store(store_address(&address))?.find_retention(cluster);
         Ok(match self.use_store(find).await? {
             FoundRetention::Known(found) => StoredRetention {
                 every_ms: found.every_ms,
@@ -173,7 +180,8 @@ impl ScheduledBackups {
         self.confirm_live().await
     }
 
-    pub(crate) fn is_unconfirmed(&self) -> Result<bool, Failure> {
+    /// Whether this is a restored cluster that may not use its inherited outside addresses yet.
+    pub fn is_unconfirmed(&self) -> Result<bool, Failure> {
         waits_for_confirmation(&self.meta.reader_now()?)
     }
 

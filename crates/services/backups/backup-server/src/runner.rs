@@ -2,16 +2,17 @@
 
 use crate::ScheduledBackups;
 use crate::fork::Sighting;
-use crate::host::Worker;
+use crate::host::{Worker, lower_priority};
 use crate::limits::{
-    BEHIND_TO_HAND_OVER, FAILURES_TO_HAND_OVER, INCOMPLETE_AFTER, NICENESS, RETRY_DELAY_MS,
+    BEHIND_TO_HAND_OVER, FAILURES_TO_HAND_OVER, INCOMPLETE_AFTER, RETRY_DELAY_MS,
     RETRY_DELAY_MS_MAX,
 };
 use crate::maintainer::Maintainer;
-use crate::member::{Member, replaced};
+use crate::member::Member;
 use crate::outcome::Outcome;
 use crate::point::{Attempt, Written};
 use crate::records::{Records, Tenure, retention_of, store_address};
+use crate::waiter::replaced;
 use std::convert::Infallible;
 use std::io;
 use std::sync::Arc;
@@ -46,14 +47,6 @@ impl RunnerThread {
 
     pub(crate) fn has_ended(&mut self) -> bool {
         self.worker.try_join().is_some()
-    }
-}
-
-/// Lowers the priority of this thread, and of those that it starts. Only Linux has a nice value for each thread.
-fn lower_priority() {
-    if cfg!(target_os = "linux") {
-        // Only latencies depend on it.
-        _ = rustix::process::nice(NICENESS);
     }
 }
 
@@ -275,7 +268,7 @@ impl<'a> Runner<'a> {
             return Ok(None);
         }
         let own = self.member.tenure.member;
-        let able = self.member.ask(self.member.backups.able_members())?;
+        let able = self.member.waiter.ask(self.member.backups.able_members())?;
         let others = able.into_iter().filter(|member| *member != own);
         Ok(others.min_by_key(|member| member.wrapping_sub(own)))
     }
@@ -323,7 +316,7 @@ impl<'a> Runner<'a> {
             directory: target.store.location().to_owned(),
         };
         // It only informs, and the next point replaces it. So it needs neither a fence nor a retry.
-        _ = self.member.wait(self.member.backups.meta.add_backup_record(record))?;
+        _ = self.member.waiter.wait(self.member.backups.meta.add_backup_record(record))?;
         Ok(())
     }
 

@@ -1,7 +1,7 @@
 //! Backups as a service of a node.
 
 use crate::ScheduledBackups;
-use crate::export::Backup;
+use crate::calls::Backup;
 use crate::record_calls::BackupRecords;
 use crate::schedule_calls::ScheduleCalls;
 use futures::future::BoxFuture;
@@ -17,7 +17,7 @@ use synod_service::{
 };
 use tonic::service::Routes;
 
-/// Adds the gRPC services of backups. The port of a team has neither `files` nor `scheduled` backups, and exports its key space.
+/// Adds the gRPC services of backups. The port of a team has neither `files` nor `scheduled` backups, and backs up its key space.
 pub fn add_calls(
     routes: Routes,
     base: &ServiceBase,

@@ -87,7 +87,9 @@ impl pb::scheduled_backups_server::ScheduledBackups for ScheduleCalls {
         let mut stored_retention = None;
         if let Some(store) = store {
             call.require_root().await?;
-            stored_retention = Some(backups.stored_retention(store).await.map_err(status_of)?);
+            stored_retention = Some(
+                backups.stored_retention(store, backups.cluster_id()).await.map_err(status_of)?,
+            );
         }
         // Catches up with group 0 if it can. Without a majority, operators need this most.
         let caught_up = timeout(LIST_CATCH_UP_TIMEOUT, backups.meta.linearize()).await;

@@ -7,8 +7,9 @@
 //! receives its grant. The program also checks that no two contenders hold the lock at once.
 
 use bytes::Bytes;
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use synod_etcd_server::proto::etcdserverpb::LeaseGrantRequest;
 use synod_etcd_server::proto::etcdserverpb::lease_client::LeaseClient;
@@ -32,15 +33,15 @@ impl Table {
     fn granted(&self, counts: bool) {
         let held = self.held.swap(true, Ordering::SeqCst);
         assert!(!held, "two hold the lock at once");
-        let before = self.unlocked_at.lock().expect("nobody panics here").take();
+        let before = self.unlocked_at.lock().take();
         if let Some(before) = before.filter(|_| counts) {
             let micros = u64::try_from(before.elapsed().as_micros()).expect("it is short");
-            self.micros.lock().expect("nobody panics here").push(micros);
+            self.micros.lock().push(micros);
         }
     }
 
     fn releases(&self) {
-        *self.unlocked_at.lock().expect("nobody panics here") = Some(Instant::now());
+        *self.unlocked_at.lock() = Some(Instant::now());
         self.held.store(false, Ordering::SeqCst);
     }
 }
@@ -71,7 +72,7 @@ async fn main() {
 }
 
 fn report(contenders: usize, lasts: Duration, table: &Table) {
-    let mut micros = table.micros.lock().expect("nobody panics here");
+    let mut micros = table.micros.lock();
     micros.sort_unstable();
     let at = |share: usize| micros.get(micros.len() * share / 1_000).copied().unwrap_or(0);
     println!(

@@ -3,7 +3,8 @@
 //! The size of a response is known only once it is read. So a read reserves more as it goes. If it cannot, it only measures the
 //! rest, releases everything, waits for the whole amount, and reads again.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use parking_lot::{Mutex, MutexGuard};
+use std::sync::Arc;
 use synod_frontend::grpc::{out_of_memory, status};
 use synod_memory::{Pool, Reservation, WAIT_TIMEOUT};
 use synod_mvcc::{Keep, ReadMeter};
@@ -71,7 +72,7 @@ struct State {
 
 impl Meter {
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

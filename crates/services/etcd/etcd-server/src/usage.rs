@@ -1,7 +1,8 @@
 //! Reports large reads, failed conditions and the progress of watches to [`synod_frontend::usage`], and accounts requests within streams.
 
+use parking_lot::{Mutex, MutexGuard};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use synod_frontend::GRPC_PROTOCOL;
 use synod_frontend::accounting::{Entry, Object, RequestError};
@@ -113,7 +114,7 @@ impl Sent {
     }
 
     fn range(&self) -> MutexGuard<'_, Option<KeyRange>> {
-        self.range.lock().unwrap_or_else(PoisonError::into_inner)
+        self.range.lock()
     }
 }
 

@@ -3,8 +3,9 @@
 //! While any stream is open, one task follows the key space and its leadership for all of them. [`SleepingStreams`] has the rules.
 
 use crate::limits::MEMORY_PER_EVENT_BYTE;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use synod_mvcc::{
     Reader, SleepingStreams, StreamId, WatchLimits, WatchMessage, WatchPoll, WatchStream,
@@ -69,7 +70,7 @@ impl Wakeups {
     }
 
     fn lock(&self) -> MutexGuard<'_, Streams> {
-        self.0.streams.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.streams.lock()
     }
 
     fn ensure_task(&self, streams: &mut Streams, changed: &watch::Receiver<u64>) {

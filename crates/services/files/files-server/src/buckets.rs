@@ -13,7 +13,7 @@ use synod_files_rules::{
 };
 
 const NOT_UPGRADED: Error = Error::Unavailable(
-    "the previous release cannot read this policy or setting, so it waits until all members are upgraded",
+    "the previous release cannot read this policy, setting or view, so it waits until all members are upgraded",
 );
 
 impl Files {

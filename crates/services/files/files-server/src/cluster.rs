@@ -3,7 +3,8 @@
 use crate::Error;
 use crate::error::{STARTING, is_transient};
 use crate::limits::{RETRY_DELAY, TICK, WAIT_TIMEOUT};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use parking_lot::Mutex;
+use std::sync::{Arc, OnceLock};
 use synod_access::{
     Access, AccessControl, ClusterClock, Context, Failure, Feature, GroupFinder, draw,
 };
@@ -110,7 +111,7 @@ impl Cluster {
 
     /// The placement by the local state of group 0. No call returns an older one than a call before it.
     pub(crate) fn placement(&self) -> Result<Arc<Placement>, Error> {
-        let mut known = self.placement.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.placement.lock();
         let meta = self.meta_state()?;
         if let Some((_, placement)) = known.as_ref().filter(|(read, _)| *read >= meta.revision()) {
             return Ok(Arc::clone(placement));

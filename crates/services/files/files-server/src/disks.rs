@@ -24,16 +24,17 @@ pub use status::{DiskState, DiskStatus, MemberDisks};
 pub use vet::NewDisk;
 
 use crate::service::Failure;
-use crate::shared::{Shared, blocking, lock};
+use crate::shared::{Shared, blocking};
 use crate::store::{ChunkDisk, DiskId, Medium, Presence, Store};
 use crate::{Error, FilesOptions};
 use bytes::Bytes;
 use list::{DiskList, Role};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
 use std::{fs, io};
 use synod_access::FindingKind;
 use synod_chunk_store::INDEX_CACHE_BYTES;
@@ -213,7 +214,7 @@ impl Disks {
 
     /// Changes the list durably, and then the store.
     fn update(&self, store: &Store, change: impl FnOnce(&mut DiskList)) -> io::Result<()> {
-        let _saving = lock(&self.saving);
+        let _saving = self.saving.lock();
         let mut list = self.list();
         change(&mut list);
         if list != *self.list.borrow() {
@@ -228,7 +229,7 @@ impl Disks {
     }
 
     fn publish(&self, store: &Store) {
-        let _saving = lock(&self.saving);
+        let _saving = self.saving.lock();
         self.tell(store, &self.list());
     }
 

@@ -1,13 +1,12 @@
-//! Reads all buckets, objects and definitions of one moment, for a backup.
+//! Lets a backup read the objects of one moment.
 
 use crate::cluster::confirm;
 use crate::error::STARTING;
 use crate::limits::{RETRY_DELAY, WAIT_TIMEOUT};
 use crate::shared::blocking;
 use crate::{Download, Error, Files, Hold, MasterKeys, OpenObject};
-use bytes::Bytes;
 use synod_access::Access;
-use synod_files_rules::{Action, Name, Object, Saved, State};
+use synod_files_rules::{Action, Name, Object, State};
 use tokio::time::{Instant, sleep};
 
 /// One state of the files, and a [`Hold`] that keeps its objects readable.
@@ -17,8 +16,6 @@ pub struct Export {
     access: Access,
     hold: Hold,
     state: State,
-    /// The key of the last record that was listed.
-    listed: Bytes,
 }
 
 impl Files {
@@ -40,7 +37,7 @@ impl Files {
         }
         let (hold, state) = self.hold(access).await?;
         let (files, access) = (self.clone(), access.clone());
-        Ok(Some(Export { files, access, hold, state, listed: Bytes::new() }))
+        Ok(Some(Export { files, access, hold, state }))
     }
 
     /// Begins to read the stored bytes of an object of `state`, behind `skipped` ones if it has pieces. No policy keeps them from a
@@ -75,35 +72,13 @@ impl Files {
 }
 
 impl Export {
-    /// Exports another state instead, which must have been read after this export began.
-    #[must_use]
-    pub fn at(self, state: State) -> Self {
-        Self { state, listed: Bytes::new(), ..self }
-    }
-
     /// The state that it exports.
     #[must_use]
     pub fn state(&self) -> &State {
         &self.state
     }
 
-    /// The revision of the state.
-    #[must_use]
-    pub fn revision(&self) -> u64 {
-        self.state.revision().0.unsigned_abs()
-    }
-
-    /// The next records; none at the end.
-    pub async fn next_page(&mut self) -> Result<Vec<Saved>, Error> {
-        let (state, listed) = (self.state.clone(), self.listed.clone());
-        let page = blocking(move || state.saved_after(&listed)).await?;
-        if let Some(last) = page.last() {
-            self.listed = last.key();
-        }
-        Ok(page)
-    }
-
-    /// Begins to read the stored bytes of an object that was listed.
+    /// Begins to read the stored bytes of an object of its state.
     pub async fn read(&self, name: Name, object: Object) -> Result<Download, Error> {
         self.files.read_stored(&self.access, &self.state, (name, object), 0).await
     }

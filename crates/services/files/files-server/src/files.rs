@@ -39,7 +39,7 @@ pub(crate) fn renaming(from: &Name, to: &Name) -> Vec<Right> {
 }
 
 /// What a listing needs.
-fn listing(action: Action, request: &ListRequest) -> Right {
+pub(crate) fn listing(action: Action, request: &ListRequest) -> Right {
     action.below(&request.bucket, &request.prefix).with_delimiter(&request.delimiter)
 }
 

@@ -88,14 +88,26 @@ impl OpenObject {
     /// Opens an object of a state.
     pub(crate) fn new(
         files: &Files,
-        (access, rights): (&Access, Vec<Right>),
+        caller: (&Access, Vec<Right>),
         name: Name,
         object: Object,
         state: &State,
     ) -> Result<Self, Error> {
-        let (files, access, inline) = (files.clone(), access.clone(), state.inline_bytes(&object)?);
+        let inline = state.inline_bytes(&object)?;
+        Ok(Self::with_inline(files, caller, name, object, inline))
+    }
+
+    /// Opens an object whose [inline bytes](State::inline_bytes) were read.
+    pub(crate) fn with_inline(
+        files: &Files,
+        (access, rights): (&Access, Vec<Right>),
+        name: Name,
+        object: Object,
+        inline: Option<Bytes>,
+    ) -> Self {
+        let (files, access) = (files.clone(), access.clone());
         let rights = rights.into_iter().map(|right| right.of_opened(&object)).collect();
-        Ok(Self {
+        Self {
             files,
             access,
             rights,
@@ -104,7 +116,7 @@ impl OpenObject {
             inline,
             cipher: None,
             settings: Settings::default(),
-        })
+        }
     }
 
     /// Refuses a request unless it has brought the customer's key that the object needs, or none if it needs none.

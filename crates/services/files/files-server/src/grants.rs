@@ -4,10 +4,11 @@
 //! only grants. The job ends once a role or a policy no longer allows what it was granted.
 
 use crate::limits::{GRANTED_TAGS_INTERVAL, TICK};
-use crate::shared::{blocking, lock};
+use crate::shared::blocking;
 use crate::{Error, Files, OpenObject};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use synod_access::Access;
 use synod_files_rules::{Action, Blob, Name, Object, Refusal, Right, State};
 use synod_mvcc::Revision;
@@ -85,7 +86,7 @@ impl Grants {
     }
 
     fn remember(&self, rights: Vec<Right>) {
-        let mut known = lock(&self.rights);
+        let mut known = self.rights.lock();
         for right in rights {
             known.entry(right.bucket.clone()).or_default().push(right);
         }
@@ -96,7 +97,7 @@ impl Grants {
         let mut checked = BTreeMap::<String, Check>::new();
         loop {
             sleep(TICK).await;
-            let buckets: Vec<String> = lock(&self.rights).keys().cloned().collect();
+            let buckets: Vec<String> = self.rights.lock().keys().cloned().collect();
             for bucket in buckets {
                 let Ok(check) = self.begin_check(&bucket) else { continue };
                 if checked.get(&bucket).is_some_and(|last| !check.is_due_after(last)) {
@@ -128,7 +129,7 @@ impl Grants {
     async fn first_lacking(&self, bucket: String) -> Result<Option<Right>, Error> {
         let Self { files, access, rights } = self.clone();
         blocking(move || {
-            let rights = lock(&rights)[&bucket].clone();
+            let rights = rights.lock()[&bucket].clone();
             Ok::<_, Error>(rights.into_iter().find(|right| !files.allows(&access, right)))
         })
         .await
@@ -152,19 +153,19 @@ impl Check {
 }
 
 impl Files {
-    /// Opens the object of a grant; `None` if its name no longer has those bytes. They never change, so this asks no other node if
-    /// the local state has them.
+    /// Opens the object of a grant; `None` if it was replaced or deleted too long ago. Its bytes never change, so this asks no other
+    /// node if the local state has them.
     pub async fn open_granted(&self, grant: ReadGrant) -> Result<Option<OpenObject>, Error> {
         let node = self.shared.cluster.node()?;
         let rights = vec![Action::GET_OBJECT.on(&grant.name)];
         let has_bytes = |object: &Object| object.blob == grant.blob && object.size >= grant.size;
-        let find = |state: &State| {
-            let object = state.object(&grant.name)?.filter(has_bytes).ok_or(Refusal::NoSuchKey)?;
-            Ok((object, state.clone()))
+        let find = |state: &State| match state.object(&grant.name)?.filter(has_bytes) {
+            Some(object) => state.inline_bytes(&object).map(|inline| (object, inline)),
+            None => Ok(state.former_object(&grant.name, has_bytes)?.ok_or(Refusal::NoSuchKey)?),
         };
         match self.request(node, &rights)?.check(find).await {
-            Ok((object, state)) => {
-                OpenObject::new(self, (node, rights), grant.name, object, &state).map(Some)
+            Ok((object, inline)) => {
+                Ok(Some(OpenObject::with_inline(self, (node, rights), grant.name, object, inline)))
             }
             Err(Error::Refused(Refusal::NoSuchKey | Refusal::NoSuchBucket)) => Ok(None),
             Err(error) => Err(error),

@@ -1,8 +1,8 @@
 //! Lets the writes of one gateway to one object take turns. They would refuse each other's entries otherwise.
 
-use crate::shared::lock;
+use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use synod_files_rules::Name;
 use tokio::sync::OwnedMutexGuard;
 
@@ -23,7 +23,7 @@ pub(crate) struct Turn<'a> {
 impl KeyLocks {
     pub(crate) async fn take_turn<'a>(&'a self, name: &'a Name) -> Turn<'a> {
         let turns = {
-            let mut all = lock(&self.0);
+            let mut all = self.0.lock();
             let (turns, requests) = all.entry(name.clone()).or_default();
             *requests += 1;
             Arc::clone(turns)
@@ -37,7 +37,7 @@ impl KeyLocks {
 
 impl Drop for Turn<'_> {
     fn drop(&mut self) {
-        let mut all = lock(&self.locks.0);
+        let mut all = self.locks.0.lock();
         let (_, requests) = all.get_mut(self.name).expect("this request is counted");
         *requests -= 1;
         if *requests == 0 {
@@ -57,6 +57,6 @@ mod tests {
         let first = locks.take_turn(&name).await;
         assert!(locks.take_turn(&name).now_or_never().is_none());
         drop(first);
-        assert!(lock(&locks.0).is_empty());
+        assert!(locks.0.lock().is_empty());
     }
 }

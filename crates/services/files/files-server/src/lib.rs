@@ -41,6 +41,7 @@ mod key_locks;
 mod lifecycles;
 pub mod limits;
 mod listen;
+mod listing;
 mod local_node;
 mod master_keys;
 mod memory;
@@ -74,6 +75,7 @@ pub use get::{Download, OpenObject};
 pub use grants::{Grants, ReadGrant};
 pub use hold::Hold;
 pub use listen::Listener;
+pub use listing::{Pages, Snapshot};
 pub use master_keys::MasterKeys;
 pub use possessions::Possessions;
 pub use put::{Body, ObjectTarget, PartTarget, Put, Written};
@@ -85,11 +87,12 @@ pub use stream::FileStream;
 pub use synod_files_rules::{
     Action, Algorithm, Attributes, Blob, Bucket, BucketChange, Checksum, ChecksumHasher,
     ChecksumType, Children, CompletedPart, Completion, Conditions, Counts, DefaultRetention,
-    Definition, DefinitionChange, DefinitionKind, DefinitionRefusal, Digests, Directory, Document,
-    Encryption, Envelope, Etag, Etags, Expiry, FILES, FileChange, Hasher, Headers, IfExists, Item,
-    Key, Lifecycle, ListRequest, Listed, Mode, Name, NewBucket, NewFile, Notice, Object,
-    ObjectChange, ObjectEvent, Page, Path, Piece, Policy, Properties, PublicAccessBlock,
-    PutOptions, RecordCheck, Refusal, RestoreScope, Retention, Right, Rule, Run, Saved, Settings,
-    State, Subscription, Summary, Survey, Tags, Upload, Usage, Version, VersionId, Versioning,
-    check_bucket_name, check_s3_bucket_name, md5,
+    Definition, DefinitionChange, DefinitionDialect, DefinitionDraft, DefinitionKind,
+    DefinitionRefusal, Digests, Directory, Document, Encryption, Envelope, Etag, Etags, Expiry,
+    FILES, FileChange, Hasher, Headers, IfExists, Item, Key, Lifecycle, ListRequest, Listed, Mode,
+    Name, NewBucket, NewFile, Notice, Object, ObjectChange, ObjectEvent, Page, Path, Piece, Policy,
+    Properties, PublicAccessBlock, PutOptions, RecordCheck, Refusal, Replaced, Replacement,
+    RestoreScope, Retention, Right, Rule, Run, Saved, Settings, State, Subscription, Summary,
+    Survey, Tags, Upload, Usage, Version, VersionId, Versioning, check_bucket_name,
+    check_s3_bucket_name, md5,
 };

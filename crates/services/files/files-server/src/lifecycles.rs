@@ -1,7 +1,6 @@
 //! The parsed lifecycle rules of buckets, by which responses say when an object expires.
 
 use crate::limits::{CACHED_RULES_BYTES_MAX, CACHED_RULES_OVERHEAD_BYTES};
-use crate::shared::lock;
 use crate::{Error, Files};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -38,14 +37,14 @@ impl Files {
     pub fn lifecycle_in_force(&self, bucket: &str) -> Result<Arc<Lifecycle>, Error> {
         let state = self.shared.cluster.state()?;
         let Some(revision) = state.settings_revision(bucket)? else { return Ok(Arc::default()) };
-        if let Some(rules) = lock(&self.shared.lifecycles).get(bucket, revision) {
+        if let Some(rules) = self.shared.lifecycles.lock().get(bucket, revision) {
             return Ok(rules);
         }
         let text = state.document(bucket, Document::Lifecycle)?;
         let rules = text.as_deref().map(Lifecycle::decode).transpose()?;
         let rules = Arc::new(rules.unwrap_or_default());
         let bytes = CACHED_RULES_OVERHEAD_BYTES + text.map_or(0, |text| text.len());
-        lock(&self.shared.lifecycles).insert(bucket, revision, Arc::clone(&rules), bytes);
+        self.shared.lifecycles.lock().insert(bucket, revision, Arc::clone(&rules), bytes);
         Ok(rules)
     }
 }

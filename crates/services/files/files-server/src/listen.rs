@@ -7,10 +7,11 @@
 use crate::cluster::confirm;
 use crate::limits::{LISTENER_CONFIRM_INTERVAL, LISTENER_PAUSE, LISTENERS_MAX, TICK};
 use crate::rights::allows;
-use crate::shared::{Shared, blocking, lock};
+use crate::shared::{Shared, blocking};
 use crate::{Error, Files};
+use parking_lot::Mutex;
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use synod_access::{Access, AuditResult};
 use synod_files_rules::{
@@ -46,7 +47,7 @@ impl Listeners {
 
     /// Notes the version of the accounts, and returns the revision since which no user or role has changed.
     fn note_accounts(&self, version: u64, revision: Revision) -> Revision {
-        let mut accounts = lock(&self.accounts);
+        let mut accounts = self.accounts.lock();
         let (known_version, since) = &mut *accounts;
         if version > *known_version {
             (*known_version, *since) = (version, revision.max(*since));
@@ -55,7 +56,7 @@ impl Listeners {
     }
 
     fn note(&self, revision: Revision) {
-        let mut revisions = lock(&self.revisions);
+        let mut revisions = self.revisions.lock();
         revisions.push_back((Instant::now(), revision));
         while revisions.get(1).is_some_and(|(time, _)| time.elapsed() >= FOLLOWED_AGE_MAX) {
             revisions.pop_front();
@@ -64,7 +65,7 @@ impl Listeners {
 
     /// The newest revision that is at least so old, or else the oldest one that was noted.
     fn revision_ago(&self, age: Duration) -> Revision {
-        let revisions = lock(&self.revisions);
+        let revisions = self.revisions.lock();
         let old_count = revisions.partition_point(|(time, _)| time.elapsed() >= age);
         let (_, revision) = revisions[old_count.saturating_sub(1)];
         revision
@@ -118,7 +119,7 @@ impl Files {
         }
         let listeners = &self.shared.listeners;
         let turn = Arc::clone(&listeners.turns).try_acquire_owned().map_err(|_| Error::Busy)?;
-        if lock(&listeners.revisions).is_empty() {
+        if listeners.revisions.lock().is_empty() {
             listeners.note(state.revision());
         }
         let roles_since = listeners.note_accounts(access.accounts_version(), state.revision());

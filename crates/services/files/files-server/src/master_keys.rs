@@ -20,13 +20,9 @@ impl MasterKeys {
     pub fn parse(text: &str) -> Result<Self, String> {
         const ADVICE: &str = "`openssl rand -hex 32` prints a new key";
         let key = |(line, number): (&str, usize)| {
-            let is_key = line.len() == 64 && line.bytes().all(|it| it.is_ascii_hexdigit());
-            let byte = |at: usize| {
-                u8::from_str_radix(&line[2 * at..][..2], 16).expect("the digits were checked")
-            };
-            is_key
-                .then(|| Key(std::array::from_fn(byte)))
-                .ok_or(format!("line {number} is not 64 hexadecimal digits; {ADVICE}"))
+            hex::FromHex::from_hex(line)
+                .map(Key)
+                .map_err(|_| format!("line {number} is not 64 hexadecimal digits; {ADVICE}"))
         };
         let lines = text
             .lines()
@@ -40,7 +36,7 @@ impl MasterKeys {
     /// The text that [`MasterKeys::parse`] takes; empty without keys.
     #[must_use]
     pub fn reveal(&self) -> String {
-        self.0.iter().map(|key| key.0.map(|byte| format!("{byte:02x}")).concat() + "\n").collect()
+        self.0.iter().map(|key| hex::encode(key.0) + "\n").collect()
     }
 
     /// Whether one of them has this [id](Key::id).

@@ -7,6 +7,7 @@
 //! - The recorded position is behind a record only once that one and all before it were dealt with.
 
 mod owners;
+mod part_checksums;
 
 use crate::cluster::confirm;
 use crate::limits::{
@@ -17,12 +18,13 @@ use crate::shared::blocking;
 use crate::{Body, Error, Files, Put, usage};
 use bytes::{Bytes, BytesMut};
 use owners::Owners;
+use part_checksums::PartChecksums;
 use std::collections::BTreeSet;
 use synod_access::{Access, Failure};
 use synod_catalog::{is_restore_pending, set_restore_pending};
 use synod_files_rules::{
-    Action, Blob, BlobOwner, Content, Decision, Digests, Encryption, Name, Now, Object, Piece,
-    PieceId, Progress, Refusal, RestoreScope, Saved, State, Survey,
+    Action, Blob, BlobOwner, Checksum, ChecksumType, Content, Decision, Digests, Encryption, Name,
+    Now, Object, Piece, PieceId, Progress, Refusal, RestoreScope, Saved, State, Survey,
 };
 use synod_mvcc::Revision;
 use tokio::sync::mpsc::Receiver;
@@ -528,10 +530,15 @@ impl Target {
                     cipher.clone(),
                 )
                 .await?;
-            source.copy_to(&mut put, object.stored_size_of(size)).await?;
+            let mut checksums = self.part_checksums(object, part);
+            source.copy_to(&mut put, object.stored_size_of(size), &mut checksums).await?;
             let piece = put.finish().await?;
             contents.push(if is_sealed {
-                sealed(piece.content.clone(), size)
+                sealed(
+                    piece.content.clone(),
+                    size,
+                    checksums.map(PartChecksums::finish).unwrap_or_default(),
+                )
             } else {
                 piece.content.clone()
             });
@@ -549,17 +556,21 @@ impl Target {
         };
         request.write(decide).await
     }
+
+    /// `None` unless the object is encrypted with a master key, and shows the checksums of its parts.
+    fn part_checksums(&self, object: &Object, part: u16) -> Option<PartChecksums> {
+        let (checksum, _) =
+            object.checksum.as_ref().filter(|(_, kind)| *kind == ChecksumType::Composite)?;
+        let envelope = object.properties.envelope.filter(|envelope| !envelope.is_of_customer)?;
+        let cipher = self.files.cipher(&self.access, Some(&envelope), None).ok()??;
+        Some(PartChecksums::new(cipher, part, checksum.algorithm))
+    }
 }
 
-/// Describes encrypted bytes that were written as they are. The hashes of the plain ones are not known.
-fn sealed(mut content: Content, size: u64) -> Content {
+/// Describes encrypted bytes that were written as they are. `size` and `checksums` are those of the plain ones.
+fn sealed(mut content: Content, size: u64, checksums: Vec<Checksum>) -> Content {
     let (Content::Inline(_, digests) | Content::Piece(Piece { digests, .. })) = &mut content;
-    *digests = Digests {
-        size,
-        md5: digests.md5,
-        checksums: Vec::new(),
-        sealed_crc64: Some(digests.crc64()),
-    };
+    *digests = Digests { size, md5: digests.md5, checksums, sealed_crc64: Some(digests.crc64()) };
     content
 }
 
@@ -579,10 +590,18 @@ impl Source<'_> {
         Ok(self.buffer.split_to(length as usize))
     }
 
-    async fn copy_to<T>(&mut self, put: &mut Put<T>, mut size: u64) -> Result<(), Error> {
+    async fn copy_to<T>(
+        &mut self,
+        put: &mut Put<T>,
+        mut size: u64,
+        checksums: &mut Option<PartChecksums>,
+    ) -> Result<(), Error> {
         while size > 0 {
             let bytes = self.next(size).await?;
             put.write(&bytes).await?;
+            if let Some(checksums) = checksums {
+                checksums.update(&bytes);
+            }
             size -= bytes.len() as u64;
         }
         Ok(())

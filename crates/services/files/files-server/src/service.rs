@@ -144,7 +144,7 @@ impl FilesService {
             backlog: Arc::default(),
             writers: tokio::sync::Mutex::default(),
             key_locks: KeyLocks::default(),
-            lifecycles: std::sync::Mutex::default(),
+            lifecycles: parking_lot::Mutex::default(),
             listeners: Listeners::new(&environment.memory),
             memory: Memory::new(&environment.memory),
             tally: usage::LastTally::default(),

@@ -13,8 +13,9 @@ use crate::store::Store;
 use crate::stores::Stores;
 use crate::usage::LastTally;
 use crate::{Error, FilesOptions};
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use synod_files_rules::procedures::Writers;
 use synod_pacer::Turn;
 use tokio::runtime::Handle;
@@ -73,11 +74,6 @@ pub(crate) async fn blocking<T: Send + 'static, E: Into<Error> + Send + 'static>
         Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
         Err(_) => Err(STOPPING),
     }
-}
-
-/// A panic in a request ends only that request, so a poisoned lock is used further.
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 pub(crate) fn random() -> Result<u64, Error> {

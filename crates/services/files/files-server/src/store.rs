@@ -22,13 +22,13 @@ pub(crate) use guard::{Guard, GuardedDisk, Health};
 pub(crate) use medium::Medium;
 
 use crate::limits::WAIT_TIMEOUT;
-use crate::shared::lock;
 use crate::status::Condition;
 use crate::{Error, FilesOptions};
 use futures::future::{join_all, try_join_all};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 use synod_chunk_store::{Chunk, ChunkName, ReadError, Usage};
 use synod_consensus::GroupId;
 use synod_files_rules::Span;
@@ -111,7 +111,7 @@ impl Store {
 
     /// Says which disks the store has, and whether each takes chunks. New ones count as being opened.
     pub(crate) fn set_disks(&self, disks: &BTreeMap<DiskId, bool>) {
-        let mut slots = lock(&self.slots);
+        let mut slots = self.slots.lock();
         slots.retain(|id, _| disks.contains_key(id));
         for (&id, &takes_chunks) in disks {
             let slot =
@@ -123,19 +123,19 @@ impl Store {
 
     /// Puts a disk in service, or takes it out. A disk that the store no longer has is ignored.
     pub(crate) fn set_presence(&self, id: DiskId, presence: Presence) {
-        if let Some(slot) = lock(&self.slots).get_mut(&id) {
+        if let Some(slot) = self.slots.lock().get_mut(&id) {
             slot.presence = presence;
             slot.tell_disk();
         }
     }
 
     pub(crate) fn presence(&self, id: DiskId) -> Option<Presence> {
-        lock(&self.slots).get(&id).map(|slot| slot.presence.clone())
+        self.slots.lock().get(&id).map(|slot| slot.presence.clone())
     }
 
     /// The disk, if it is in service.
     pub(crate) fn disk(&self, id: DiskId) -> Option<Arc<ChunkDisk>> {
-        lock(&self.slots).get(&id)?.disk().cloned()
+        self.slots.lock().get(&id)?.disk().cloned()
     }
 
     pub(crate) fn set_awaits_disks(&self, awaits_disks: bool) {
@@ -145,14 +145,14 @@ impl Store {
     /// The disks in service. Those that take no chunks come first, so that a search in this order finds a chunk that is moving.
     pub(crate) fn disks(&self) -> Vec<Arc<ChunkDisk>> {
         let mut disks: Vec<_> =
-            lock(&self.slots).values().filter_map(Slot::disk).cloned().collect();
+            self.slots.lock().values().filter_map(Slot::disk).cloned().collect();
         disks.sort_by_cached_key(|disk| disk.takes_chunks());
         disks
     }
 
     /// All disks by their ids, if all are in service.
     pub(crate) fn all_disks(&self) -> Option<Vec<(DiskId, Arc<ChunkDisk>)>> {
-        lock(&self.slots).iter().map(|(id, slot)| Some((*id, Arc::clone(slot.disk()?)))).collect()
+        self.slots.lock().iter().map(|(id, slot)| Some((*id, Arc::clone(slot.disk()?)))).collect()
     }
 
     /// Whether the store does not know yet which of its disks work.
@@ -161,13 +161,13 @@ impl Store {
     }
 
     pub(crate) fn is_opening_a_disk(&self) -> bool {
-        lock(&self.slots).values().any(|slot| matches!(slot.presence, Presence::Opening))
+        self.slots.lock().values().any(|slot| matches!(slot.presence, Presence::Opening))
     }
 
     /// Whether the store may have chunks that it does not list.
     pub(crate) fn has_absent_disk(&self) -> bool {
         self.awaits_disks.load(Ordering::SeqCst)
-            || lock(&self.slots).values().any(|slot| slot.disk().is_none())
+            || self.slots.lock().values().any(|slot| slot.disk().is_none())
     }
 
     /// Whether every chunk that the store lists can be read.
@@ -177,7 +177,7 @@ impl Store {
 
     /// Whether the store may have chunks.
     pub(crate) fn exists(&self) -> bool {
-        lock(&self.slots).values().any(|slot| slot.disk().is_none_or(|disk| disk.has_store()))
+        self.slots.lock().values().any(|slot| slot.disk().is_none_or(|disk| disk.has_store()))
     }
 
     /// Ends the threads after the jobs before, and flushes the indexes.
@@ -187,7 +187,7 @@ impl Store {
 
     /// Ends the locks of the disks, although clients may keep the store.
     pub(crate) fn release_disks(&self) {
-        for slot in lock(&self.slots).values_mut() {
+        for slot in self.slots.lock().values_mut() {
             if slot.disk().is_some_and(|disk| disk.is_guarded()) {
                 slot.presence = Presence::Failed("the node has stopped".into());
             }
@@ -313,7 +313,7 @@ impl Store {
         if self.awaits_disks.load(Ordering::SeqCst) {
             return Vec::new();
         }
-        let slots = lock(&self.slots);
+        let slots = self.slots.lock();
         slots.values().filter(|slot| slot.takes_chunks).filter_map(Slot::disk).cloned().collect()
     }
 }

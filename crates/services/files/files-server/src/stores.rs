@@ -9,12 +9,13 @@ pub(crate) use message::{Request, Response};
 pub(crate) use serve::serve;
 
 use crate::limits::{PROBE_INTERVAL, PROBE_WAIT, SLOW_PENALTY, SLOW_TIMEOUT};
-use crate::shared::{Shared, lock};
+use crate::shared::Shared;
 use crate::status::Condition;
 use frame::ChunkFraming;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use synod_access::{Calls, Peers, Service};
 use synod_consensus::StoreId;
 use synod_files_rules::Placement;
@@ -68,16 +69,16 @@ impl Stores {
 
     /// What is known of a store, without asking.
     pub(crate) fn condition(&self, store: StoreId) -> Condition {
-        lock(&self.members).get(&store).map_or(Condition::Unreachable, Member::condition)
+        self.members.lock().get(&store).map_or(Condition::Unreachable, Member::condition)
     }
 
     pub(crate) fn note_slow(&self, store: StoreId) {
-        lock(&self.members).entry(store).or_default().slow_until =
+        self.members.lock().entry(store).or_default().slow_until =
             Some(Instant::now() + SLOW_PENALTY);
     }
 
     fn note(&self, store: StoreId, condition: Condition) {
-        lock(&self.members).entry(store).or_default().heard = Some((condition, Instant::now()));
+        self.members.lock().entry(store).or_default().heard = Some((condition, Instant::now()));
     }
 }
 
@@ -124,7 +125,7 @@ pub(crate) async fn conditions(
     let stores = &shared.stores;
     let mut probed = stores.probed.subscribe();
     {
-        let mut members = lock(&stores.members);
+        let mut members = stores.members.lock();
         members.retain(|store, _| placement.members().contains(store));
         for store in placement.members() {
             let member = members.entry(*store).or_default();
@@ -134,7 +135,7 @@ pub(crate) async fn conditions(
         }
     }
     let are_known =
-        |_: &()| lock(&stores.members).values().all(|it| !it.is_probed || it.is_heard_within(4));
+        |_: &()| stores.members.lock().values().all(|it| !it.is_probed || it.is_heard_within(4));
     let _ = timeout(PROBE_WAIT, probed.wait_for(are_known)).await;
     placement.members().iter().map(|store| (*store, stores.condition(*store))).collect()
 }
@@ -143,6 +144,6 @@ async fn probe(shared: Arc<Shared>, store: StoreId) {
     if timeout(SLOW_TIMEOUT, ask(&shared, store, Request::Status)).await.is_err() {
         shared.stores.note(store, Condition::Unreachable);
     }
-    lock(&shared.stores.members).entry(store).or_default().is_probed = false;
+    shared.stores.members.lock().entry(store).or_default().is_probed = false;
     shared.stores.probed.send_replace(());
 }

@@ -1,20 +1,14 @@
-//! Synod's own FileBackup and FileRestore services: send the files for a backup, and take those of one.
-//!
-//! A client that neither reads nor answers loses its export, which keeps deleted objects from being freed.
+//! Synod's own FileBackup and FileRestore services, which take the files of a backup.
 
 use crate::errors::status_of;
 use futures::stream::{BoxStream, once};
 use futures::{Stream, StreamExt, TryStreamExt};
 use std::future::ready;
 use std::time::Duration;
-use synod_api::synod::backup::v1::export_files_response::Kind as Sent;
 use synod_api::synod::backup::v1::restore_files_request::Kind as Received;
 use synod_api::synod::backup::v1::survey_files_request::Scope;
-use synod_api::synod::backup::v1::{self as pb, ExportFilesResponse, RestoreFilesResponse};
-use synod_files_server::{
-    Error, Export, Files, Name, Object, Restore, RestoreItem, RestoreKind, RestoreScope, Saved,
-    Survey,
-};
+use synod_api::synod::backup::v1::{self as pb, RestoreFilesResponse};
+use synod_files_server::{Files, Restore, RestoreItem, RestoreKind, RestoreScope, Saved, Survey};
 use synod_frontend::grpc::{panicked, status};
 use synod_service::ServiceBase;
 use synod_service::errors::invalid;
@@ -35,32 +29,7 @@ pub type Responses<T> = BoxStream<'static, Result<T, Status>>;
 
 #[tonic::async_trait]
 impl pb::file_backup_server::FileBackup for FileBackup {
-    type ExportFilesStream = Responses<ExportFilesResponse>;
     type RestoreFilesStream = Responses<RestoreFilesResponse>;
-
-    async fn export_files(
-        &self,
-        request: Request<Streaming<pb::ExportFilesRequest>>,
-    ) -> Result<Response<Self::ExportFilesStream>, Status> {
-        let (call, requests) = self.0.admit(request)?;
-        call.require_root().await?;
-        let export = match &self.1 {
-            Some(files) => files.export(&call.access).await.map_err(status_of)?,
-            None => None,
-        };
-        let Some(export) = export else {
-            let end = ExportFilesResponse { kind: Some(Sent::End(0)) };
-            return Ok(Response::new(once(ready(Ok(end))).boxed()));
-        };
-        let (permit, time_limit) = (call.begin_snapshot()?, call.limits.snapshot_stall_timeout);
-        Ok(responses(|client| async move {
-            let _permit = permit;
-            let response = |kind| ExportFilesResponse { kind: Some(kind) };
-            Exporter { export, client, response, time_limit }
-                .run(requests.map_ok(|it| it.wanted))
-                .await
-        }))
-    }
 
     async fn restore_files(
         &self,
@@ -151,70 +120,6 @@ pub async fn next<T>(
     timeout(time_limit, requests.try_next()).await.map_err(|_| stalled(time_limit))?
 }
 
-/// Sends the files of an export, page by page.
-pub struct Exporter<T> {
-    /// What is sent.
-    pub export: Export,
-    /// The responses of the call.
-    pub client: Sender<T>,
-    /// Wraps a message for that call.
-    pub response: fn(Sent) -> T,
-    /// How long the client may neither read nor send.
-    pub time_limit: Duration,
-}
-
-impl<T> Exporter<T> {
-    /// `wanted` has the places that the client wants of each page.
-    pub async fn run(
-        mut self,
-        mut wanted: impl Stream<Item = Result<Vec<u32>, Status>> + Unpin,
-    ) -> Result<(), Status> {
-        loop {
-            let page = self.export.next_page().await.map_err(status_of)?;
-            // After the last byte too, because the last page is empty.
-            self.require_hold().await?;
-            if page.is_empty() {
-                return self.send(Sent::End(self.export.revision())).await;
-            }
-            let record = |saved: &Saved| pb::FileRecord { key: saved.key(), value: saved.value() };
-            self.send(Sent::Page(pb::FilePage { records: page.iter().map(record).collect() }))
-                .await?;
-            for at in next(&mut wanted, self.time_limit).await?.ok_or_else(unexpected)? {
-                let Some(Saved::Object(name, object)) = page.get(at as usize).cloned() else {
-                    return Err(unexpected());
-                };
-                self.send_object(name, object).await?;
-            }
-        }
-    }
-
-    async fn send_object(&self, name: Name, object: Object) -> Result<(), Status> {
-        let error = match self.export.read(name, object).await {
-            Ok(mut download) => loop {
-                match download.next().await {
-                    Ok(Some(data)) => self.send(Sent::Data(data)).await?,
-                    Ok(None) => return Ok(()),
-                    Err(error) => break error,
-                }
-            },
-            Err(error) => error,
-        };
-        // Without the hold, the chunks of a deleted object are gone rightly.
-        self.require_hold().await?;
-        if error == Error::Lost { self.send(Sent::Lost(true)).await } else { Err(status_of(error)) }
-    }
-
-    async fn require_hold(&self) -> Result<(), Status> {
-        let has_lasted = self.export.has_lasted().await.map_err(status_of)?;
-        has_lasted.then_some(()).ok_or_else(hold_ended)
-    }
-
-    async fn send(&self, kind: Sent) -> Result<(), Status> {
-        let sent = self.client.send_timeout((self.response)(kind), self.time_limit);
-        sent.await.map_err(|_| stalled(self.time_limit))
-    }
-}
-
 async fn receive(
     restore: Restore,
     requests: Streaming<pb::RestoreFilesRequest>,
@@ -266,12 +171,6 @@ async fn pass_on(
         };
         let _ = items.send(item).await;
     }
-}
-
-fn hold_ended() -> Status {
-    let text = "synod: the cluster has stopped keeping deleted files for this backup, because a member \
-                is short of space or this one was cut off; `synod files status` shows the members";
-    status(Code::Aborted, text, true)
 }
 
 /// The client has paused for longer than it may.

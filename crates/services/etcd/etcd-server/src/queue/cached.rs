@@ -29,7 +29,7 @@ impl QueueCache {
         }
     }
 
-    /// Code panics here only on a broken invariant. Then the queue is read again.
+    /// Code panics here only on a broken invariant. The mutex is the standard library's, whose poison has the queue read again.
     fn lock(&self) -> MutexGuard<'_, Option<CachedQueue>> {
         self.0.lock().unwrap_or_else(|poisoned: PoisonError<_>| {
             let mut cache: MutexGuard<'_, _> = poisoned.into_inner();

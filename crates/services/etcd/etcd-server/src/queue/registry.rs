@@ -15,8 +15,9 @@ use super::events::{EventCursor, Next};
 use crate::limits::DELETIONS_RECORDED_MAX;
 use crate::wakeups::Wakeups;
 use bytes::Bytes;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use synod_mvcc::{Event, KeyRange, LockName, Revision, Waiter};
 use synod_service::Call;
 use synod_service::errors::Error;
@@ -84,7 +85,7 @@ impl WaiterRegistry {
 
     /// The queue of a lock as its waiters know it; empty if there are none.
     pub(crate) fn cache_of(&self, lock: &LockName) -> QueueCache {
-        let queues = lock_queues(&self.queues);
+        let queues = self.queues.lock();
         queues.by_lock.get(lock.prefix()).map(|queue| queue.cache.clone()).unwrap_or_default()
     }
 
@@ -98,7 +99,7 @@ impl WaiterRegistry {
         lock: &LockName,
         cache: QueueCache,
     ) -> Result<RegisteredWaiter, Status> {
-        let mut queues = lock_queues(&self.queues);
+        let mut queues = self.queues.lock();
         if queues.waiters >= self.base.limits.lock_waiters_max {
             return Err(Error::TooManyRequests.into());
         }
@@ -138,7 +139,7 @@ impl WaiterRegistry {
                     Err(status) => next = Err(status),
                 }
             }
-            let mut queues = lock_queues(&self.queues);
+            let mut queues = self.queues.lock();
             match next {
                 Ok(Next::Events(events)) => queues.notify(&events),
                 Ok(Next::Gap) => queues.wake_all(),
@@ -149,11 +150,6 @@ impl WaiterRegistry {
             }
         }
     }
-}
-
-/// No code panics while it holds the mutex. If it did, the other calls could continue.
-fn lock_queues(queues: &Mutex<LockQueues>) -> MutexGuard<'_, LockQueues> {
-    queues.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl LockQueues {
@@ -228,7 +224,7 @@ impl RegisteredWaiter {
     /// If the server is gone.
     pub(crate) async fn wait(&mut self, waiter: Waiter) -> Result<Waiter, Status> {
         let wait = {
-            let mut queues = lock_queues(&self.queues);
+            let mut queues = self.queues.lock();
             let queue = queues.by_lock.get_mut(&self.lock);
             let own = queue.and_then(|queue| queue.waiters.get_mut(&self.number));
             own.expect("a waiter is registered until it is dropped").wait(waiter)
@@ -242,7 +238,7 @@ impl RegisteredWaiter {
 
 impl Drop for RegisteredWaiter {
     fn drop(&mut self) {
-        let mut queues = lock_queues(&self.queues);
+        let mut queues = self.queues.lock();
         queues.waiters -= 1;
         if let Some(queue) = queues.by_lock.get_mut(&self.lock) {
             queue.waiters.remove(&self.number);

@@ -3,7 +3,6 @@
 use crate::convert;
 use crate::limits::{SNAPSHOT_PAGE_BYTES, SNAPSHOT_PAGE_LEASES};
 use crate::range_stream::rest_after;
-use std::fmt;
 use std::io;
 use std::path::Path;
 use synod_auth::Accounts;
@@ -11,11 +10,13 @@ use synod_etcd_file::{Lease, Moment, Snapshot, SnapshotWriter};
 use synod_mvcc::{Fatal, KeyRange, LeaseId, LeaseInfo, Range, ReadError, Reader};
 
 /// Why a snapshot cannot be written.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum SnapshotError {
     /// The state cannot be read.
+    #[error("{0}")]
     Read(ReadError),
     /// A temporary file cannot be written.
+    #[error("cannot write a temporary file: {0}")]
     File(io::Error),
 }
 
@@ -36,17 +37,6 @@ impl From<io::Error> for SnapshotError {
         Self::File(error)
     }
 }
-
-impl fmt::Display for SnapshotError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Read(error) => error.fmt(f),
-            Self::File(error) => write!(f, "cannot write a temporary file: {error}"),
-        }
-    }
-}
-
-impl std::error::Error for SnapshotError {}
 
 /// Writes the keys and leases of a state, and the users and roles, with temporary files in `directory`. `term` is that of the last
 /// applied entry. Ends with [`io::ErrorKind::Interrupted`] once `is_wanted` returns `false`.

@@ -7,7 +7,6 @@ mod common;
 mod accounts;
 mod alarms;
 mod as_etcd;
-mod backup;
 mod differential;
 mod etcdctl;
 mod failures;

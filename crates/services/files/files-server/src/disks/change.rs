@@ -8,7 +8,7 @@ use crate::Error;
 use crate::cluster::confirm;
 use crate::limits::{DISK_FAILED_SECONDS, DISK_PATH_BYTES_MAX, DISK_STALLED_SECONDS, TICK};
 use crate::repair::{are_others_complete, store_facts};
-use crate::shared::{Shared, lock, random};
+use crate::shared::{Shared, random};
 use crate::store::{DiskId, Presence};
 use std::collections::BTreeMap;
 use std::io;
@@ -285,7 +285,7 @@ async fn remove(shared: &Arc<Shared>, path: &str, forces: bool) -> Result<(), Di
     }
     match shared.store.presence(id) {
         Some(Presence::Open(_)) if entry.role == Role::Removing => {
-            let is_stuck = lock(&shared.disks.obstacle).is_some();
+            let is_stuck = shared.disks.obstacle.lock().is_some();
             if forces && is_stuck { Ok(forget(shared, id).await?) } else { Ok(()) }
         }
         Some(Presence::Open(disk)) => {
@@ -356,7 +356,7 @@ pub(super) async fn forget(shared: &Arc<Shared>, id: DiskId) -> Result<(), Error
         let Some(Entry { path, .. }) = list.disks.remove(&id) else { return };
         info!(path = %path.display(), "removed a disk for files");
         if let Some(shared) = in_service {
-            lock(&shared.disks.retiring).insert(id, path.clone());
+            shared.disks.retiring.lock().insert(id, path.clone());
         }
         if configured.contains(&path) {
             list.removed.insert(path);
@@ -411,10 +411,10 @@ fn report_refusal(shared: &Shared, path: &Path, reason: String) {
         text: format!("Of its --files-disks, {reason}."),
         remedy: "Correct the cause, and run `synod disk add`. Or take the path out of the configuration, and restart the node.",
     });
-    lock(&shared.disks.refused).insert(path.to_owned(), reason);
+    shared.disks.refused.lock().insert(path.to_owned(), reason);
 }
 
 fn forget_refusal(shared: &Shared, path: &Path) {
-    lock(&shared.disks.refused).remove(path);
+    shared.disks.refused.lock().remove(path);
     shared.cluster.meta.environment().problems.clear(DISK_REFUSED, &path.display().to_string());
 }

@@ -3,7 +3,7 @@
 use super::list::{Entry, Role};
 use super::{DiskChange, DiskError, NewDisk, disk_path};
 use crate::limits::{SLOW_TIMEOUT, STORE_TIMEOUT};
-use crate::shared::{Shared, lock};
+use crate::shared::Shared;
 use crate::store::{Health, Presence, Room};
 use crate::stores::{Request, Response};
 use crate::{Error, Files};
@@ -80,6 +80,12 @@ impl Files {
         own_disks(&self.shared)
     }
 
+    /// Whether this node does not know yet which of its disks work, as after its start.
+    #[must_use]
+    pub fn is_opening_disks(&self) -> bool {
+        self.shared.store.is_opening()
+    }
+
     /// The disks of all members, by name. For administrators; works without a majority, too.
     pub async fn disks(&self, access: &Access) -> Result<Vec<MemberDisks>, DiskError> {
         access.require_known_root().await.map_err(Error::from)?;
@@ -123,10 +129,10 @@ pub(crate) fn own_disks(shared: &Shared) -> Vec<DiskStatus> {
     for (id, entry) in &shared.disks.list().disks {
         disks.extend(shared.store.presence(*id).map(|presence| describe(shared, entry, presence)));
     }
-    for path in lock(&shared.disks.retiring).values() {
+    for path in shared.disks.retiring.lock().values() {
         disks.push(out_of_service(path, DiskState::Removing, String::new()));
     }
-    for (path, reason) in lock(&shared.disks.refused).iter() {
+    for (path, reason) in shared.disks.refused.lock().iter() {
         disks.push(out_of_service(path, DiskState::Refused, reason.clone()));
     }
     disks.sort_by(|one, other| one.path.cmp(&other.path));
@@ -144,7 +150,7 @@ fn describe(shared: &Shared, entry: &Entry, presence: Presence) -> DiskStatus {
         Health::Failed(cause) => (DiskState::Failed, Some(cause)),
         Health::Stalled => (DiskState::Stalled, None),
         Health::Works if entry.role == Role::Removing => {
-            (DiskState::Removing, lock(&shared.disks.obstacle).clone())
+            (DiskState::Removing, shared.disks.obstacle.lock().clone())
         }
         Health::Works if !disk.takes_chunks() => (DiskState::ReadOnly, None),
         Health::Works if room.is_full() => (DiskState::Full, None),

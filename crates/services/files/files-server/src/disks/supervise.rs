@@ -11,7 +11,7 @@ use super::{DISK_FAILED, on_own_thread, update_now};
 use crate::limits::{DISK_PROBE_INTERVAL, DISK_REST_MAX, TICK};
 use crate::repair::scrub;
 use crate::service::Failure;
-use crate::shared::{Shared, lock};
+use crate::shared::Shared;
 use crate::store::{ChunkDisk, DiskId, Guard, GuardedDisk, Medium, Presence};
 use futures::stream::{FuturesUnordered, StreamExt};
 use std::collections::BTreeSet;
@@ -209,7 +209,7 @@ impl<'a> Supervisor<'a> {
         if let Err(error) = cleared.await {
             warn!(%error, "cannot delete what is left of a removed disk");
         }
-        lock(&self.shared.disks.retiring).remove(&id);
+        self.shared.disks.retiring.lock().remove(&id);
     }
 }
 

@@ -7,7 +7,7 @@ use super::change::forget;
 use super::list::Role;
 use crate::Error;
 use crate::limits::{DISK_PROBE_INTERVAL, MOVED_CHUNKS_MAX, MOVING_CHUNKS_MAX};
-use crate::shared::{Shared, blocking, lock};
+use crate::shared::{Shared, blocking};
 use crate::status::Condition;
 use crate::store::{ChunkDisk, Copies, DiskId, Keeper};
 use futures::stream::{self, StreamExt};
@@ -21,7 +21,7 @@ use tracing::debug;
 pub(super) async fn tidy(shared: &Arc<Shared>) {
     loop {
         let emptied = empty_disks(shared).await;
-        *lock(&shared.disks.obstacle) = emptied.as_ref().err().map(ToString::to_string);
+        *shared.disks.obstacle.lock() = emptied.as_ref().err().map(ToString::to_string);
         match emptied.and(free_spare_copies(shared).await) {
             Ok(()) => shared.store.needs_tidying.notified().await,
             Err(error) => {

@@ -5,12 +5,12 @@ use crate::limits::{
     EXAMINE_DELAY_MAX, EXAMINE_DELAY_MIN, EXAMINED_PIECES_MAX, QUEUED_PIECES_MAX,
     REPAIR_WARNING_INTERVAL, REPORTED_NAMES_MAX,
 };
-use crate::shared::lock;
 use crate::status::Problems;
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::Bound;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use synod_backoff::Backoff;
 use synod_catalog::StoreFacts;
@@ -95,12 +95,12 @@ pub(crate) struct Summary {
 impl Backlog {
     /// Has the store look at a piece soon.
     pub(crate) fn hint(&self, id: PieceId) {
-        lock(&self.inner).hint(id);
+        self.inner.lock().hint(id);
     }
 
     /// Has the store verify a chunk soon. Until then it does not confirm that copy.
     pub(crate) fn suspect(&self, name: ChunkName) {
-        let mut inner = lock(&self.inner);
+        let mut inner = self.inner.lock();
         if inner.suspects.len() < QUEUED_PIECES_MAX && inner.suspects.insert(name) {
             inner.hint(ChunkId::from(name).piece);
         }
@@ -108,20 +108,20 @@ impl Backlog {
 
     /// Notes that chunks of pieces that were just [hinted](Self::hint) at are not here.
     pub(super) fn await_chunks(&self, pieces: Vec<PieceId>) {
-        let Inner { pieces: queued, awaited, .. } = &mut *lock(&self.inner);
+        let Inner { pieces: queued, awaited, .. } = &mut *self.inner.lock();
         awaited
             .extend(pieces.into_iter().filter(|id| queued.get(id).is_some_and(|it| it.hints > 0)));
     }
 
     /// Those of them that it has not examined since.
     pub(super) fn awaited(&self) -> Vec<PieceId> {
-        lock(&self.inner).awaited.iter().copied().collect()
+        self.inner.lock().awaited.iter().copied().collect()
     }
 
     /// What the store knows that it lacks, without the [awaited](Self::awaited) pieces.
     pub(crate) fn facts(&self) -> StoreFacts {
         let (walked, rows) = *self.walked.borrow();
-        let inner = lock(&self.inner);
+        let inner = self.inner.lock();
         let is_unexamined = |name: &&ChunkName| {
             inner.pieces.get(&ChunkId::from(**name).piece).is_some_and(|it| it.hints > 0)
         };
@@ -136,7 +136,7 @@ impl Backlog {
 
     /// Logs why a repair has failed, unless it has done so recently.
     pub(super) fn warn_of(&self, cause: &dyn fmt::Display) {
-        let mut inner = lock(&self.inner);
+        let mut inner = self.inner.lock();
         if inner.warned.is_none_or(|at| at.elapsed() > REPAIR_WARNING_INTERVAL) {
             inner.warned = Some(Instant::now());
             drop(inner);
@@ -145,22 +145,22 @@ impl Backlog {
     }
 
     pub(crate) fn is_suspect(&self, name: ChunkName) -> bool {
-        lock(&self.inner).suspects.contains(&name)
+        self.inner.lock().suspects.contains(&name)
     }
 
     pub(super) fn clear_suspicion(&self, name: ChunkName) {
-        lock(&self.inner).suspects.remove(&name);
+        self.inner.lock().suspects.remove(&name);
     }
 
     /// Asks for a walk that begins after this call. Until its end, the store does not count as complete.
     pub(crate) fn require_walk(&self) {
-        lock(&self.inner).require_walk();
+        self.inner.lock().require_walk();
     }
 
     /// Asks for a walk that begins after this call, and waits for its end.
     pub(crate) async fn walk(&self, verifies: bool) {
         let number = {
-            let mut inner = lock(&self.inner);
+            let mut inner = self.inner.lock();
             inner.was_asked = true;
             inner.want_walk(verifies)
         };
@@ -169,7 +169,7 @@ impl Backlog {
 
     /// Begins a walk if one `is_due` or was asked for.
     pub(super) fn begin_walk(&self, is_due: bool, now: Instant) -> Option<Wanted> {
-        let mut inner = lock(&self.inner);
+        let mut inner = self.inner.lock();
         let has_forgotten =
             inner.overflow.is_some_and(|(since, _)| now > since + OVERFLOW_WALK_DELAY);
         if !is_due && !has_forgotten && inner.wanted.number == self.walked.borrow().0 {
@@ -186,16 +186,16 @@ impl Backlog {
     }
 
     pub(super) fn end_walk(&self, wanted: Wanted, rows: Revision) {
-        lock(&self.inner).is_walking = false;
+        self.inner.lock().is_walking = false;
         self.walked.send_replace((wanted.number, rows));
     }
 
     pub(super) fn last_walk(&self) -> Option<LastWalk> {
-        lock(&self.inner).last_walk.clone()
+        self.inner.lock().last_walk.clone()
     }
 
     pub(super) fn set_last_walk(&self, walk: LastWalk) {
-        lock(&self.inner).last_walk = Some(walk);
+        self.inner.lock().last_walk = Some(walk);
     }
 
     /// Lets the last walk count for newer rows, which have brought this store no change.
@@ -206,14 +206,14 @@ impl Backlog {
 
     /// The walk that the start has required, unless an operator waits for it, too.
     pub(super) fn walk_of_start(&self) -> Option<Wanted> {
-        let inner = lock(&self.inner);
+        let inner = self.inner.lock();
         (!inner.was_asked).then_some(inner.wanted)
     }
 
     /// The pieces that are not in order or not examined, if the store knows them all and has no damage.
     pub(super) fn all_that_is_open(&self) -> Option<Vec<PieceId>> {
         let (walked, _) = *self.walked.borrow();
-        let inner = lock(&self.inner);
+        let inner = self.inner.lock();
         let knows_all = walked >= inner.required && inner.overflow.is_none();
         let has_damage = !inner.suspects.is_empty() || inner.summary.problems.damaged > 0;
         (knows_all && !has_damage).then(|| inner.pieces.keys().copied().collect())
@@ -221,14 +221,14 @@ impl Backlog {
 
     /// The pieces whose time has come, each with the number of its hints. They stay until they are settled.
     pub(super) fn due(&self, now: Instant) -> Vec<(PieceId, u64)> {
-        let inner = lock(&self.inner);
+        let inner = self.inner.lock();
         let due = inner.by_time.iter().take_while(|(due, _)| *due <= now).take(EXAMINED_PIECES_MAX);
         due.map(|(_, id)| (*id, inner.pieces[id].hints)).collect()
     }
 
     /// Records what was found in pieces that were [due](Self::due).
     pub(super) fn settle(&self, examined: &[(PieceId, u64)], found: &BTreeMap<PieceId, Problems>) {
-        let mut inner = lock(&self.inner);
+        let mut inner = self.inner.lock();
         for (id, hints) in examined {
             inner.settle(*id, *hints, found.get(id).copied().unwrap_or_default());
         }
@@ -241,7 +241,7 @@ impl Backlog {
         end: Option<PieceId>,
         mut found: BTreeMap<PieceId, Problems>,
     ) {
-        let mut inner = lock(&self.inner);
+        let mut inner = self.inner.lock();
         for (id, _) in inner
             .pieces
             .range((Bound::Included(first), end.map_or(Bound::Unbounded, Bound::Excluded)))
@@ -253,11 +253,11 @@ impl Backlog {
 
     /// Whether no chunk of the piece was lost at the last look.
     pub(super) fn is_newly_lost(&self, id: PieceId) -> bool {
-        lock(&self.inner).pieces.get(&id).is_none_or(|it| it.problems.lost == 0)
+        self.inner.lock().pieces.get(&id).is_none_or(|it| it.problems.lost == 0)
     }
 
     pub(crate) fn lost_blobs(&self) -> Vec<Blob> {
-        let inner = lock(&self.inner);
+        let inner = self.inner.lock();
         let lost = inner.pieces.iter().filter(|(_, it)| it.problems.lost > 0);
         let blobs: BTreeSet<Blob> = lost.map(|(id, _)| id.blob).collect();
         blobs.into_iter().take(REPORTED_NAMES_MAX).collect()
@@ -272,12 +272,12 @@ impl Backlog {
     }
 
     pub(super) fn count(&self, count: impl FnOnce(&mut Summary)) {
-        count(&mut lock(&self.inner).summary);
+        count(&mut self.inner.lock().summary);
     }
 
     pub(crate) fn summary(&self) -> Summary {
         let (walked, rows) = *self.walked.borrow();
-        let inner = lock(&self.inner);
+        let inner = self.inner.lock();
         let has_walked = rows > Revision(0) && walked >= inner.required;
         let forgotten = inner.overflow.map(|(_, problems)| problems);
         Summary {

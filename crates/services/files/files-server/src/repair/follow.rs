@@ -1,7 +1,7 @@
 //! Follows the changes of pieces, so that a store need not walk to notice them.
 
 use crate::Error;
-use crate::shared::{Shared, blocking, lock};
+use crate::shared::{Shared, blocking};
 use std::sync::Arc;
 use synod_files_rules::{Finding, PieceId, Span, State, all_pieces, piece_in};
 use synod_mvcc::{Revision, WatchLimits, WatchMessage, WatchPoll, WatchRequest, WatchStream};
@@ -33,7 +33,7 @@ impl Followed {
 /// Adds the pieces that have changed to the backlog. Returns whether more changes wait.
 pub(super) async fn follow(shared: &Arc<Shared>) -> Result<bool, Error> {
     let shared = Arc::clone(shared);
-    blocking(move || poll(&shared, &mut lock(&shared.backlog.changes))).await
+    blocking(move || poll(&shared, &mut shared.backlog.changes.lock())).await
 }
 
 fn poll(shared: &Shared, changes: &mut Option<Followed>) -> Result<bool, Error> {

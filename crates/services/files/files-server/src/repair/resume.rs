@@ -11,7 +11,7 @@ use super::backlog::LastWalk;
 use super::follow::{Followed, follow, missing_in};
 use crate::Error;
 use crate::limits::WALK_INTERVAL;
-use crate::shared::{Shared, blocking, lock};
+use crate::shared::{Shared, blocking};
 use bytes::Bytes;
 use std::sync::Arc;
 use std::time::Duration;
@@ -103,7 +103,7 @@ pub(crate) async fn checkpoint(shared: &Shared) -> Option<Vec<u8>> {
     let LastWalk { placement, next_at } = shared.backlog.last_walk()?;
     let circumstances = circumstances(shared, &placement).await?;
     // In this order: the backlog has every piece that has changed up to the revision.
-    let followed = lock(&shared.backlog.changes).as_ref()?.revision;
+    let followed = shared.backlog.changes.lock().as_ref()?.revision;
     let pieces = shared.backlog.all_that_is_open()?;
     let next_walk_in = next_at.saturating_duration_since(Instant::now());
     Some(Checkpoint { circumstances, followed, next_walk_in, pieces }.encode())
@@ -125,7 +125,7 @@ pub(super) async fn resume(shared: &Arc<Shared>, checkpoint: &Checkpoint) -> Res
     let (of_task, followed, pieces) =
         (Arc::clone(shared), checkpoint.followed, checkpoint.pieces.clone());
     blocking(move || {
-        *lock(&of_task.backlog.changes) = Some(Followed::from(followed, &state));
+        *of_task.backlog.changes.lock() = Some(Followed::from(followed, &state));
         pieces.iter().for_each(|piece| of_task.backlog.hint(*piece));
         of_task.backlog.await_chunks(missing_in(&of_task, &state, pieces)?);
         Ok::<_, Error>(())

@@ -9,7 +9,7 @@
 use super::{ChunkDisk, Store, unreadable};
 use crate::Error;
 use crate::limits::COMPARED_CHUNKS_MAX;
-use crate::shared::{blocking, lock};
+use crate::shared::blocking;
 use futures::future::try_join_all;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -190,7 +190,7 @@ impl Store {
 
     /// Remembers that chunks of a span are on several disks.
     pub(crate) fn note_spare_copies(&self, span: Span) {
-        let mut noted = lock(&self.spare_copies);
+        let mut noted = self.spare_copies.lock();
         let Span { first, last } = noted.unwrap_or(span);
         *noted = Some(Span { first: first.min(span.first), last: last.max(span.last) });
         self.needs_tidying.notify_one();
@@ -198,7 +198,7 @@ impl Store {
 
     /// A span that covers all spare copies that were noted since the last call.
     pub(crate) fn take_spare_copies(&self) -> Option<Span> {
-        lock(&self.spare_copies).take()
+        self.spare_copies.lock().take()
     }
 
     /// Those of the chunks whose segments are missing, too short or cannot be opened, on every disk that has them.

@@ -14,13 +14,14 @@ use crate::limits::{
     DISK_STALLED_SECONDS, READING_THREADS_MAX, dedicated_reserve_bytes, default_reserve_bytes,
 };
 use crate::memory::Budget;
-use crate::shared::{blocking, lock};
+use crate::shared::blocking;
 use crate::status::Condition;
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::io;
 use std::ops::Bound::Included;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use synod_chunk_store::{
     BLOCK_BYTES, Blocks, Chunk, ChunkName, ChunkReader, ChunkStore, IndexEntry, ReadError,
@@ -173,7 +174,7 @@ impl ChunkDisk {
 
     /// The room at the last write or survey.
     pub(crate) fn last_room(&self) -> Room {
-        *lock(&self.common.room)
+        *self.common.room.lock()
     }
 
     /// The present room, unless asking for it could hang: then the last one.
@@ -236,11 +237,11 @@ impl ChunkDisk {
     pub(super) fn free(&self, names: Vec<ChunkName>) -> oneshot::Receiver<()> {
         let freeing = Arc::clone(&self.freeing);
         // Held until the job is queued: whoever misses a chunk and puts it again must come after the erasure.
-        let mut hidden = lock(&self.freeing);
+        let mut hidden = self.freeing.lock();
         hidden.extend(&names);
         self.enqueue(move |store| {
             store.free(&names)?;
-            let mut hidden = lock(&freeing);
+            let mut hidden = freeing.lock();
             names.iter().for_each(|name| _ = hidden.remove(name));
             Ok(())
         })
@@ -255,7 +256,7 @@ impl ChunkDisk {
     pub(super) fn has(&self, name: ChunkName) -> Result<bool, Error> {
         let Some(reader) = self.common.reader.get() else { return Ok(false) };
         // In this order: a name is unhidden only after the index has lost it.
-        if lock(&self.freeing).contains(&name) {
+        if self.freeing.lock().contains(&name) {
             return Ok(false);
         }
         Ok(reader.find(&name).map_err(|error| unreadable(&error))?.is_some())
@@ -265,7 +266,7 @@ impl ChunkDisk {
     pub(crate) fn list(&self, span: Span, limit: usize) -> Result<Vec<IndexEntry>, Error> {
         let Some(reader) = self.common.reader.get() else { return Ok(Vec::new()) };
         let hidden: BTreeSet<_> =
-            lock(&self.freeing).range(span.first..=span.last).copied().collect();
+            self.freeing.lock().range(span.first..=span.last).copied().collect();
         let listed = reader.list(Included(span.first), Included(span.last), limit + hidden.len());
         let listed = listed.map_err(|error| unreadable(&error))?.into_iter();
         Ok(listed.filter(|chunk| !hidden.contains(&chunk.name)).take(limit).collect())
@@ -387,7 +388,7 @@ impl Common {
         };
         let Space { free_bytes, total_bytes } = space;
         let room = Room { free_bytes, total_bytes, reserve_bytes: self.reserve_bytes(space) };
-        *lock(&self.room) = room;
+        *self.room.lock() = room;
         Ok(room)
     }
 

@@ -5,14 +5,14 @@
 //! - No path is used unless the root is still the directory that was opened. So nothing is written below an empty mount point.
 
 use crate::limits::{DISK_FAILED_SECONDS, DISK_STALLED_SECONDS};
-use crate::shared::lock;
 use bytes::Bytes;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use synod_storage::{Disk, DiskFile, RealDisk, Space};
 use tokio::sync::watch;
@@ -91,19 +91,19 @@ impl Guard {
             return Err(io::Error::other(cause.clone()));
         }
         let number = {
-            let running = &mut *lock(&self.running);
+            let running = &mut *self.running.lock();
             running.next_number += 1;
             running.begun.insert(running.next_number, running.seconds);
             running.next_number
         };
         let result = operation();
-        lock(&self.running).begun.remove(&number);
+        self.running.lock().begun.remove(&number);
         result
     }
 
     fn count_second(&self) {
         let oldest_seconds = {
-            let running = &mut *lock(&self.running);
+            let running = &mut *self.running.lock();
             running.seconds += 1;
             running.begun.values().next().map_or(0, |begun| running.seconds - begun)
         };

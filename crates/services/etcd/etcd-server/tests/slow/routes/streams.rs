@@ -27,16 +27,14 @@ const WAITS: [Route; 3] = [
 ];
 
 /// Streams that the server of these tests does not have.
-const ABSENT: [&str; 9] = [
-    "synod.backup.v1.FileBackup/ExportFiles",
+const ABSENT: [&str; 7] = [
+    "synod.backup.v1.Backup/Create",
     "synod.backup.v1.FileBackup/RestoreFiles",
     "synod.backup.v1.FileRestore/RestoreCopies",
     "synod.files.v1.Files/Get",
     "synod.compute.v1.Jobs/Wait",
     "synod.compute.v1.Shuffle/Read",
     "synod.compute.v1.Wake/Wait",
-    "synod.backup.v1.Backup/ExportKeySpace",
-    "synod.backup.v1.Backup/ExportCluster",
 ];
 
 /// The port requires only a login for it. The engine ends a query that loses a right to its files: see the scenario `rights` of
