@@ -3,7 +3,6 @@
 mod replay;
 mod source;
 
-use crate::etcd_data;
 use serde_json::json;
 use source::Source;
 use std::collections::BTreeSet;
@@ -69,7 +68,7 @@ pub(super) async fn run(
     let database = if from.starts_with("http://") || from.starts_with("https://") {
         Database::open(download(from, global).await?).map_err(unreadable)?
     } else {
-        let member = etcd_data::open(from.as_ref()).map_err(unreadable)?;
+        let member = synod_restore::etcd::open(from.as_ref()).map_err(unreadable)?;
         replay::newest(member).map_err(|error| Problem::Usage(format!("{from}: {error}")))?
     };
     let mut source = Source::new(database).map_err(unreadable)?;

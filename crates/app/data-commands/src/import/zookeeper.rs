@@ -5,8 +5,6 @@ mod ensemble;
 mod findings;
 mod session;
 
-pub(crate) use copy::{CONFIGURATION, request_bytes};
-
 use clap::Args;
 use copy::Copy;
 use ensemble::check_no_clients;

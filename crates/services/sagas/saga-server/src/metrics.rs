@@ -1,7 +1,7 @@
 //! What a member counts of sagas.
 
+use parking_lot::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
 use synod_frontend::MetricsText;
 use synod_saga_rules::{Outcome, Status, Summary};
 
@@ -37,11 +37,11 @@ impl Counters {
     }
 
     pub(crate) fn summary(&self) -> Option<Summary> {
-        self.summary.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.summary.lock().clone()
     }
 
     pub(crate) fn set_summary(&self, summary: Option<Summary>) {
-        *self.summary.lock().unwrap_or_else(PoisonError::into_inner) = summary;
+        *self.summary.lock() = summary;
     }
 
     /// `stuck` is that of [`crate::Health`].

@@ -1,23 +1,29 @@
-//! Restores a whole cluster: decides on its first member, and sets the machine up or says how to start the node.
+//! `synod backup restore` of a whole cluster: decides on its first member, and sets the machine up or says how to start the node.
 
-use super::secrets::{NewFile, Secrets, write_files_keys};
-use super::{Restore, Restored, accounts};
+use super::files_keys::{NewFile, write_files_keys};
+use super::{INCOMPLETE, REPORTER, Restore, problem};
 use crate::backup::lines;
 use crate::backup::location::Location;
+use crate::backup::master_secret::read_master_secret;
 use serde_json::json;
-use std::path::PathBuf;
-use synod_auth::Accounts;
+use std::path::{Path, PathBuf};
 use synod_backup::{Backup, BackupDirectory};
-use synod_catalog::{Inherited, Service};
+use synod_catalog::Service;
 use synod_cli::Global;
 use synod_cli::output::Report;
 use synod_cli::problem::Problem;
-use synod_cli::process::create_private_files;
 use synod_cli::url::HostPort;
-use synod_node::bootstrap::RestoredFrom;
-use synod_node::{ClusterId, FirstMember};
-use synod_server::{check_name, has_etcd_member};
-use synod_setup_commands::restore::{SavedSetup, finish};
+use synod_files_server::disk_path;
+use synod_node::RestoredCluster;
+use synod_restore::{
+    ClusterRestore, Invite, NewCluster, NewMember, Omissions, Schedule, Secrets, has_five_copies,
+    interrupted_backup,
+};
+use synod_server::settings::SettingsFile;
+use synod_server::{check_name, has_etcd_member, read_master_keys};
+use synod_setup::Invitation;
+use synod_setup_commands::TOKEN_LIFETIME;
+use synod_setup_commands::restore::{RestoredMachine, SavedSetup};
 
 const NAME_DEFAULT: &str = "default";
 const PEER_URL_DEFAULT: &str = "http://127.0.0.1:2380";
@@ -28,111 +34,212 @@ impl Restore {
         global: &Global,
         services: &[&'static Service],
     ) -> Result<Report, Problem> {
-        let (mut member, urls) = self.first_member()?;
-        create_private_files();
+        let member = self.member_of_flags()?;
         if let Location::Local(path) = &self.source
             && (path.is_file() || has_etcd_member(path))
         {
-            self.refuse_machine_flags()?;
-            return Ok(self.report(
-                self.restore_etcd(path, member.clone(), self.policy())?,
-                &member,
-                &urls,
-            ));
+            return self.restore_etcd(path, &member);
         }
         self.choose_interrupted_backup(&member.data_directory);
-        let backup = self.choose(None, BackupDirectory::newest_cluster).await?;
-        let secrets = Secrets::of(&backup)?;
-        let saved = saved_setup(&backup, &secrets)?
-            .filter(|_| self.initial_advertise_peer_urls.is_empty() && !self.new_cas);
-        if self.new_cas && !accounts(&backup, backup.manifest().first())?.settings().enabled {
-            let text = "--new-cas opens the node to the network, but the backup's cluster had no authentication";
-            return Err(Problem::Refused(text.to_owned()));
+        let backup = self.backups()?.choose_cluster(REPORTER).await.map_err(problem)?;
+        let secrets = Secrets::of(&backup).map_err(problem)?;
+        let mut restore =
+            ClusterRestore::new(&backup, &secrets, member, services, self.policy(), REPORTER);
+        restore.omissions = self.omissions();
+        restore.master_secret =
+            self.key_secret_file.as_deref().map(read_master_secret).transpose()?;
+        restore.saga_urls = self.machine.saga_urls().map(str::to_owned);
+        match self.setup(&restore)? {
+            Some(setup) => self.restore_machine(restore, setup, global).await,
+            None => self.restore_directory(restore).await,
         }
-        if saved.is_none() && !self.new_cas {
-            self.refuse_machine_flags()?;
-            let keys = self.provide_files_keys(
-                &secrets,
-                member.data_directory.with_added_extension("files-key"),
-            )?;
-            let restored =
-                self.restore_backup((backup, &secrets), member.clone(), services).await?;
-            keys.keep();
-            return Ok(self.report(restored, &member, &urls));
+    }
+
+    /// The CAs with which the machine is set up; `None` if the operator starts the node with flags.
+    fn setup(&self, restore: &ClusterRestore<'_>) -> Result<Option<SavedSetup>, Problem> {
+        if self.new_cas {
+            if !restore.accounts().map_err(problem)?.settings().enabled {
+                let text = "--new-cas opens the node to the network, but the backup's cluster had no authentication";
+                return Err(Problem::Refused(text.to_owned()));
+            }
+            return SavedSetup::generate().map(Some);
         }
-        let mut machine = self.machine.resolve(self.name.clone(), self.data_dir.clone())?;
-        let setup = saved.map_or_else(SavedSetup::generate, Ok)?;
-        (member.name, member.data_directory, member.peer_url) =
-            (machine.name().into(), machine.data_directory().into(), machine.peer_url());
-        let holds_calls_back = setup.passes_on_outside_addresses(&self.machine);
-        if holds_calls_back {
-            member.records.push((Inherited::OutsideAddresses.key(), bytes::Bytes::new()));
+        if !self.initial_advertise_peer_urls.is_empty() {
+            return Ok(None);
         }
-        let keys = self.provide_files_keys(&secrets, machine.files_key_file()?)?;
-        self.files_key_file.iter().try_for_each(|file| machine.use_files_keys(file))?;
-        let restored = self.restore_backup((backup, &secrets), member, services).await?;
+        saved_setup(restore.backup, restore.secrets)
+    }
+
+    /// Only creates the data directory.
+    async fn restore_directory(
+        &mut self,
+        mut restore: ClusterRestore<'_>,
+    ) -> Result<Report, Problem> {
+        self.refuse_machine_flags()?;
+        restore.role = self.role(&restore)?;
+        let default_file = restore.member.data_directory.with_added_extension("files-key");
+        let keys = self.provide_files_keys(restore.secrets, default_file)?;
+        let restored = self.fill_directory(&mut restore).await?;
         keys.keep();
-        let mut summary = finish(&machine, setup, global).await?;
+        let report = self.report(restore.backup.name(), restored.ids, &restore.member)?;
+        Ok(Report { exit_code: exit_code(&restored), ..report })
+    }
+
+    /// Also does what `synod init` does.
+    async fn restore_machine(
+        &mut self,
+        mut restore: ClusterRestore<'_>,
+        setup: SavedSetup,
+        global: &Global,
+    ) -> Result<Report, Problem> {
+        let mut machine = self.machine.resolve(self.name.clone(), self.data_dir.clone())?;
+        restore.configures_saved_saga_urls = setup.has_saga_urls();
+        restore.role = self.role(&restore)?;
+        let keys = self.provide_files_keys(restore.secrets, machine.files_key_file()?)?;
+        self.files_key_file.iter().try_for_each(|file| machine.use_files_keys(file))?;
+        let prepared = RestoredMachine::new(&machine, setup)?;
+        let machine = &prepared.machine;
+        restore.member = NewMember {
+            name: machine.name().to_owned(),
+            data_directory: machine.data_directory().to_owned(),
+            disks: machine.disks().to_vec(),
+            peer_url: machine.peer_url(),
+            consensus: self.consensus,
+        };
+        let nodes_default = if has_five_copies(restore.backup.manifest()) { 5 } else { 3 };
+        let uses = self.nodes.unwrap_or(nodes_default) - 1;
+        restore.invite = (uses > 0).then(|| Invite {
+            record: prepared.record.clone(),
+            client_address: machine.client_address(),
+            invitation: Invitation { uses, lifetime: TOKEN_LIFETIME, is_learner: false },
+        });
+        let restored = self.fill_directory(&mut restore).await?;
+        keys.keep();
+
+        let mut summary = prepared.finish(global).await?;
         if self.new_cas {
             summary.advise("The CAs are new, so clients need the new CA file.");
         }
-        if holds_calls_back {
-            summary.advise(
-                "Sagas call no service until you run `synod backup schedule` or `synod backup confirm-live`.",
-            );
+        summary.add("backup", restore.backup.name());
+        summary.add("cluster", restored.ids.cluster);
+        if let Some(token) = &restored.token {
+            summary.add_token(token, uses);
         }
-        summary.add("backup", restored.name);
-        summary.add("cluster", restored.cluster.cluster);
-        if let Some(file) = &self.files_key_file {
-            summary.advise(format!(
-                "Copy {} to each other machine, and give `join` --set files-key-file=FILE.",
-                file.display()
-            ));
-        }
-        Ok(Report { exit_code: restored.exit_code, ..summary.report() })
+        Ok(Report { exit_code: exit_code(&restored), ..summary.report() })
     }
 
-    /// The member that the flags describe, with all its peer URLs.
-    pub(super) fn first_member(&self) -> Result<(FirstMember, Vec<String>), Problem> {
-        let (name, flag) =
-            (self.name.as_deref().unwrap_or(NAME_DEFAULT), "initial-advertise-peer-urls");
+    async fn fill_directory(
+        &self,
+        restore: &mut ClusterRestore<'_>,
+    ) -> Result<NewCluster, Problem> {
+        let directory = restore.member.data_directory.clone();
+        if let Some(file) = &self.files_key_file
+            && restore.backup.manifest().files.is_some()
+            && !self.keys_first
+        {
+            restore.master_keys = read_master_keys(file, &directory).map_err(Problem::Usage)?;
+        }
+        let restored = restore.run().await.map_err(problem)?;
+        SettingsFile::copy_in(&directory)
+            .write(&restore.settings())
+            .map_err(Problem::Incomplete)?;
+        self.describe(restore);
+        self.describe_role(restore, &restored.schedule);
+        Ok(restored)
+    }
+
+    /// Restores a snapshot or a data directory of an etcd.
+    fn restore_etcd(&self, source: &Path, member: &NewMember) -> Result<Report, Problem> {
+        refuse_file_of_backup(source)?;
+        self.refuse_machine_flags()?;
+        let name = source.display().to_string();
+        let flags = [
+            ("--backup", self.backup.is_some()),
+            ("--at", self.at.is_some()),
+            ("--key-secret-file", self.key_secret_file.is_some()),
+        ];
+        if let Some((flag, _)) = flags.into_iter().find(|(_, is_given)| *is_given) {
+            return Err(Problem::Usage(format!(
+                "{flag} is for directories of `synod backup create`, and {name} is the data of an etcd"
+            )));
+        }
+        let ids = synod_restore::etcd::restore(source, member, self.policy()).map_err(problem)?;
+        self.report(&name, ids, member)
+    }
+
+    /// Keeps to the backup of an interrupted restore, although the store may have newer ones by now. `plain_directory` is the
+    /// data directory unless the machine is set up.
+    fn choose_interrupted_backup(&mut self, plain_directory: &Path) {
+        let is_chosen = self.backup.is_some() || self.at.is_some() || self.from_cluster.is_some();
+        if is_chosen || !matches!(self.source, Location::Store(_)) {
+            return;
+        }
+        self.backup = interrupted_backup(plain_directory).or_else(|| {
+            let machine = self.machine.resolve(self.name.clone(), self.data_dir.clone()).ok()?;
+            interrupted_backup(machine.data_directory())
+        });
+        if let Some(name) = &self.backup {
+            eprintln!(
+                "continuing the restore of {name}. For another backup, delete the data directory"
+            );
+        }
+    }
+
+    fn omissions(&self) -> Omissions {
+        let services = [("sagas", self.skip_sagas), ("streams", self.skip_streams)];
+        Omissions {
+            key_spaces: self.skip_keyspaces.clone(),
+            services: services
+                .into_iter()
+                .filter(|(_, skips)| *skips)
+                .map(|(name, _)| name)
+                .collect(),
+            files: self.keys_first,
+            objects: self.skips(),
+        }
+    }
+
+    /// The member unless the machine is set up.
+    fn member_of_flags(&self) -> Result<NewMember, Problem> {
+        let name = self.name.as_deref().unwrap_or(NAME_DEFAULT);
         check_name("name", name).map_err(Problem::Usage)?;
+        let disks: Result<_, _> = self.machine.disk.iter().map(|disk| disk_path(disk)).collect();
+        Ok(NewMember {
+            name: name.to_owned(),
+            data_directory: self.data_dir.clone().unwrap_or_else(|| format!("{name}.synod").into()),
+            disks: disks.map_err(|why| Problem::Usage(format!("--disk: {why}")))?,
+            peer_url: self.peer_urls()?.swap_remove(0),
+            consensus: self.consensus,
+        })
+    }
+
+    /// At least one.
+    fn peer_urls(&self) -> Result<Vec<String>, Problem> {
+        let flag = "initial-advertise-peer-urls";
+        if self.initial_advertise_peer_urls.is_empty() {
+            return Ok(vec![PEER_URL_DEFAULT.to_owned()]);
+        }
         let parse = |url: &String| match HostPort::parse(flag, url.trim())? {
             HostPort { port: 0, .. } => {
                 Err(format!("--{flag}: other nodes cannot connect to port 0; name the real one"))
             }
             url => Ok(url.to_string()),
         };
-        let urls =
-            self.initial_advertise_peer_urls.iter().map(parse).collect::<Result<Vec<_>, _>>();
-        let mut urls = urls.map_err(Problem::Usage)?;
-        urls.extend(urls.is_empty().then(|| PEER_URL_DEFAULT.to_owned()));
-        let member = FirstMember {
-            name: name.to_owned(),
-            data_directory: self.data_dir.clone().unwrap_or_else(|| format!("{name}.synod").into()),
-            consensus: self.consensus.unwrap_or_default(),
-            peer_url: urls[0].clone(),
-            accounts: Accounts::default(),
-            // The members of an etcd have different files, so all its data counts as one backup.
-            restored_from: RestoredFrom { backup: 0, cluster: ClusterId::NONE },
-            awaits_files: false,
-            lacks_files: false,
-            records: Vec::new(),
-            // A backup of Synod names its own.
-            defaults_version: Some(synod_node::ClusterVersion::NEWEST.number()),
-            inventories: None,
-        };
-        Ok((member, urls))
+        self.initial_advertise_peer_urls
+            .iter()
+            .map(parse)
+            .collect::<Result<_, _>>()
+            .map_err(Problem::Usage)
     }
 
     fn refuse_machine_flags(&self) -> Result<(), Problem> {
         if self.new_cas {
             return Err(Problem::Usage("--new-cas needs a backup of Synod".to_owned()));
         }
-        if self.machine.address.is_none() && self.machine.set.is_empty() {
+        if self.machine.address.is_none() && self.machine.set.is_empty() && self.nodes.is_none() {
             return Ok(());
         }
-        let text = "--address and --set need --new-cas or a scheduled backup of a cluster of `synod init`, and exclude --initial-advertise-peer-urls";
+        let text = "--nodes, --address and --set need --new-cas or an encrypted backup of a cluster of `synod init`, and exclude --initial-advertise-peer-urls";
         Err(Problem::Usage(text.to_owned()))
     }
 
@@ -142,42 +249,64 @@ impl Restore {
         secrets: &Secrets,
         default: PathBuf,
     ) -> Result<NewFile, Problem> {
-        let keys = secrets
-            .files_keys()
-            .filter(|_| !self.files_key_file.as_ref().is_some_and(|it| it.exists()));
-        keys.map_or(Ok(NewFile::default()), |keys| {
-            write_files_keys(self.files_key_file.get_or_insert(default), keys)
-        })
+        let has_file = self.files_key_file.as_ref().is_some_and(|file| file.exists());
+        match secrets.files_keys() {
+            Some(keys) if !has_file => {
+                write_files_keys(self.files_key_file.get_or_insert(default), keys)
+            }
+            _ => Ok(NewFile::default()),
+        }
     }
 
+    /// Says how to start the node. `name` is that of the backup, or the path of an etcd's data.
     fn report(
         &self,
-        Restored { name, cluster, exit_code }: Restored,
-        member: &FirstMember,
-        urls: &[String],
-    ) -> Report {
+        name: &str,
+        ids: RestoredCluster,
+        member: &NewMember,
+    ) -> Result<Report, Problem> {
         eprintln!(
             "start the node with its own --listen-client-urls and --listen-peer-urls, and:\n  --name {} \
              --data-dir {} --initial-advertise-peer-urls {}",
             member.name,
             member.data_directory.display(),
-            urls.join(",")
+            self.peer_urls()?.join(",")
         );
         if let Some(file) = &self.files_key_file {
             eprintln!("  --files-key-file {}", file.display());
         }
-        let (cluster, store) = (cluster.cluster.to_string(), format!("{:x}", cluster.store.0));
+        if !self.machine.disk.is_empty() {
+            eprintln!("  --files-disks {}", self.machine.disk.join(","));
+        }
+        let (cluster, store) = (ids.cluster.to_string(), format!("{:x}", ids.store.0));
         let json = json!({ "backup": name, "cluster": cluster, "member": store });
-        let rows = vec![vec![name, cluster, store]];
-        Report {
+        let rows = vec![vec![name.to_owned(), cluster, store]];
+        Ok(Report {
             plain: lines(&rows),
             columns: vec!["backup", "cluster", "member"],
             rows,
             json,
-            exit_code,
             ..Report::default()
-        }
+        })
     }
+}
+
+fn exit_code(restored: &NewCluster) -> Option<u8> {
+    let lacks_schedule = matches!(restored.schedule, Schedule::Refused(_));
+    (!restored.is_complete || lacks_schedule).then_some(INCOMPLETE)
+}
+
+/// Recognizes the manifest of a backup, which would otherwise be taken for a damaged snapshot of an etcd.
+fn refuse_file_of_backup(path: &Path) -> Result<(), Problem> {
+    if path.extension().is_some_and(|extension| extension == "backup")
+        && let Some(name) = path.file_stem().and_then(|name| name.to_str())
+        && BackupDirectory::at(path.with_file_name("")).manifest(name).is_ok()
+    {
+        return Err(Problem::Usage(format!(
+            "name the directory of that file, and add --backup {name}"
+        )));
+    }
+    Ok(())
 }
 
 /// The CAs that clients trust are those of the newest backup. An older one may have a CA whose key was stolen.

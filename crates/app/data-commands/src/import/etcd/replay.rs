@@ -1,6 +1,5 @@
 //! Completes the database of an etcd with the writes that only its log has.
 
-use crate::etcd_data;
 use std::error::Error;
 use std::fs::File;
 use std::io::Write;
@@ -24,7 +23,7 @@ pub(super) fn newest(member: Member) -> Result<Database<File>, Box<dyn Error + S
     let directory = tempfile::tempdir()?;
     let engine = LsmEngine::open(directory.path(), &LsmOptions::default())?;
     let engine: Arc<dyn Engine> = Arc::new(engine);
-    let history = etcd_data::history(&mut database, Box::new(writes))?;
+    let history = synod_restore::etcd::history(&mut database, Box::new(writes))?;
     let reader = history.replay(&engine)?.reader();
     let mut file = tempfile::tempfile()?;
     for blob in write_snapshot(&reader, &accounts, TERM, &std::env::temp_dir(), &|| true)? {

@@ -11,6 +11,7 @@ use synod_api::synod::tree::v1::tree_client::TreeClient;
 use synod_cli::problem::Problem;
 use synod_client::{Call, Client, Get, Keys, Kind};
 use synod_mvcc::TREE_PREFIX;
+use synod_restore::{CONFIGURATION_ZNODE, znode_request_bytes};
 use synod_zookeeper_rules::wire::{
     AclAndStat, ChildrenAndStat, DataAndStat, ErrorCode, Field, Path, Request, Stat, WatchedPath,
     read_all,
@@ -25,9 +26,6 @@ const WRITE_MAX: usize = 200;
 /// How many bytes are written at a time, unless a single znode is larger. By default, clusters allow 1.5 MiB in a
 /// request.
 const WRITE_BYTES_MAX: usize = 1 << 20;
-
-/// Znodes that every tree has, and that belong to its own cluster.
-pub(crate) const CONFIGURATION: &str = "/zookeeper/config";
 
 /// A tree on its way from one place to another.
 pub(super) struct Copy<'a> {
@@ -131,7 +129,7 @@ impl<'a> Copy<'a> {
             return Ok(());
         }
         // This znode cannot be deleted, and the data of a deletion does not count.
-        let (path, data) = (CONFIGURATION.to_owned(), Some(vec![0; bytes].into()));
+        let (path, data) = (CONFIGURATION_ZNODE.to_owned(), Some(vec![0; bytes].into()));
         let probe = pb::Znode { path, deleted: true, data, ..Default::default() };
         self.import(vec![(None, probe)]).await.map_err(|problem| match problem {
             Problem::Refused(why) => Problem::Refused(format!(
@@ -239,7 +237,8 @@ impl<'a> Copy<'a> {
             next = [&last.key[..], b"\0"].concat();
             let paths = page.kvs.iter().filter_map(|kv| kv.key.strip_prefix(TREE_PREFIX));
             let paths = paths.map(|path| String::from_utf8_lossy(path).into_owned());
-            let is_other = |path: &String| !self.copied.contains_key(path) && path != CONFIGURATION;
+            let is_other =
+                |path: &String| !self.copied.contains_key(path) && path != CONFIGURATION_ZNODE;
             others.extend(paths.filter(is_other));
         }
     }
@@ -277,7 +276,7 @@ impl<'a> Copy<'a> {
         let mut batch = Vec::new();
         let mut bytes = 0;
         for (version, znode) in changed {
-            let size = request_bytes(&znode);
+            let size = znode_request_bytes(&znode);
             if batch.len() == WRITE_MAX || !batch.is_empty() && bytes + size > WRITE_BYTES_MAX {
                 self.import(std::mem::take(&mut batch)).await?;
                 bytes = 0;
@@ -320,19 +319,12 @@ impl<'a> Copy<'a> {
     }
 }
 
-/// How much a znode adds to a request at most.
-pub(crate) fn request_bytes(znode: &pb::Znode) -> usize {
-    let data = znode.data.as_ref().map_or(0, bytes::Bytes::len);
-    let acl: usize = znode.acl.iter().map(|entry| entry.scheme.len() + entry.id.len() + 12).sum();
-    znode.path.len() + data + acl + 100
-}
-
 fn lost(error: String) -> Problem {
     Problem::Incomplete(format!("the connection to ZooKeeper is lost: {error}. Repeat the command"))
 }
 
 fn found(path: &str, answers: &[Answer]) -> Result<Found, Problem> {
-    if path == CONFIGURATION {
+    if path == CONFIGURATION_ZNODE {
         return Ok(Found::Nothing);
     }
     let mut fields = Vec::new();

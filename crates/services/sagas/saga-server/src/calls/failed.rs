@@ -3,9 +3,10 @@
 //! The kernel accepts connections for a process that hangs. Without this, every retry would go to that process again.
 
 use crate::limits::FAILED_ADDRESSES_MAX;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::VecDeque;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// The latest failure is last. Clones share the list.
 #[derive(Clone, Default)]
@@ -28,7 +29,7 @@ impl FailedAddresses {
     }
 
     fn lock(&self) -> MutexGuard<'_, VecDeque<SocketAddr>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

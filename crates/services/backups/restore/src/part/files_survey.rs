@@ -1,14 +1,14 @@
 //! Asks the cluster what it refuses of a restore, and what it cannot take as it was saved.
 
-use super::files::Verified;
+use crate::calls::try_send;
+use crate::files::Verified;
+use crate::{Error, Reporter};
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 use synod_api::synod::backup::v1::file_restore_client::FileRestoreClient;
 use synod_api::synod::backup::v1::survey_files_request::Scope;
 use synod_api::synod::backup::v1::{FileRecord, SurveyFilesRequest, SurveyFilesResponse};
-use synod_cli::connection::Cluster;
-use synod_cli::problem::Problem;
-use synod_client::{Kind, UserChannel};
+use synod_client::{Client, Kind, UserChannel};
 use synod_files_server::{Blob, Saved};
 
 /// The bytes of the records of one request: less than any member accepts.
@@ -21,16 +21,17 @@ const WAITING_BYTES_MAX: usize = 64 << 20;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Finding {
     AsSaved,
-    /// The survey has printed what differs.
+    /// The survey has reported what differs.
     Differences,
 }
 
-/// Prints a warning for each difference.
+/// Reports a warning for each difference.
 pub(super) async fn survey(
-    cluster: &Cluster,
+    cluster: &Client,
     files: &Verified,
     scope: Scope,
-) -> Result<Finding, Problem> {
+    reporter: Reporter,
+) -> Result<Finding, Error> {
     let shared_blobs = match scope {
         Scope::Whole => BTreeSet::new(),
         _ => shared_blobs(files).await,
@@ -40,6 +41,7 @@ pub(super) async fn survey(
     let mut survey = Survey {
         cluster,
         scope,
+        reporter,
         page: Records::default(),
         added_bytes: 0,
         finding: Finding::AsSaved,
@@ -109,8 +111,9 @@ impl Records {
 }
 
 struct Survey<'a> {
-    cluster: &'a Cluster,
+    cluster: &'a Client,
     scope: Scope,
+    reporter: Reporter,
     /// The records of the next request.
     page: Records,
     /// What the restore adds with the records before those.
@@ -120,7 +123,7 @@ struct Survey<'a> {
 
 impl Survey<'_> {
     /// Puts the records of each blob into one page. Those that need several get their own, of which only the largest counts.
-    async fn add(&mut self, blobs: impl IntoIterator<Item = Records>) -> Result<(), Problem> {
+    async fn add(&mut self, blobs: impl IntoIterator<Item = Records>) -> Result<(), Error> {
         for records in blobs {
             if self.page.bytes + records.bytes > PAGE_BYTES {
                 self.compare(self.added_bytes).await?;
@@ -140,18 +143,16 @@ impl Survey<'_> {
     }
 
     /// Sends the page. The restore adds `added_bytes` beside it.
-    async fn compare(&mut self, added_bytes: u64) -> Result<(), Problem> {
+    async fn compare(&mut self, added_bytes: u64) -> Result<(), Error> {
         let records = take(&mut self.page).list;
         let request = SurveyFilesRequest { scope: self.scope.into(), records, added_bytes };
         let response = ask(self.cluster, &request).await?;
         for difference in &response.differences {
-            eprintln!("WARNING: {difference}");
+            self.reporter.warn(difference);
             self.finding = Finding::Differences;
         }
         for version in &response.left_out {
-            eprintln!(
-                "WARNING: {version} is missing: its bucket has kept no versions, another one has its place, or it was deleted again. --only and --as restore it into a new bucket"
-            );
+            self.reporter.warn(format!("{version} is missing: its bucket has kept no versions, another one has its place, or it was deleted again. --only and --as restore it into a new bucket"));
             self.finding = Finding::Differences;
         }
         self.added_bytes = self.added_bytes.max(response.added_bytes);
@@ -159,12 +160,9 @@ impl Survey<'_> {
     }
 }
 
-async fn ask(
-    cluster: &Cluster,
-    request: &SurveyFilesRequest,
-) -> Result<SurveyFilesResponse, Problem> {
+async fn ask(cluster: &Client, request: &SurveyFilesRequest) -> Result<SurveyFilesResponse, Error> {
     let call = |channel: UserChannel| async move {
         FileRestoreClient::new(channel).survey_files(request.clone()).await
     };
-    cluster.call(Kind::Read, call).await
+    try_send(cluster, Kind::Read, call).await
 }

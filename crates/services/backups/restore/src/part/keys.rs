@@ -1,8 +1,9 @@
-//! `synod backup restore --prefix`.
+//! Restores the keys with a prefix.
 
-use super::Restore;
 use super::key_space::part_of;
-use super::part::{LocalCopy, counts, interrupted, unreadable};
+use super::{Counts, LocalCopy, PartRestore, counts, interrupted, unreadable};
+use crate::Error;
+use crate::calls::try_send;
 use bytes::Bytes;
 use synod_api::etcdserverpb::compare::{CompareTarget, TargetUnion};
 use synod_api::etcdserverpb::kv_client::KvClient;
@@ -10,10 +11,6 @@ use synod_api::etcdserverpb::{
     Compare, PutRequest, RequestOp, ResponseOp, TxnRequest, request_op::Request,
     response_op::Response,
 };
-use synod_cli::connection::Cluster;
-use synod_cli::output::Report;
-use synod_cli::problem::Problem;
-use synod_cli::{Global, text};
 use synod_client::Kind;
 use synod_mvcc::{KeyRange, KeyValue, LeaseId, Range, RangeEnd, SnapshotState, TREE_PREFIX};
 
@@ -23,30 +20,35 @@ const KEYS_MAX: u64 = 64;
 /// The size of a transaction with several keys: less than any member accepts.
 const BYTES_MAX: usize = 128 << 10;
 
-impl Restore {
+impl PartRestore<'_> {
     /// Puts the keys of a backup that have a prefix into the running cluster.
-    pub(super) async fn restore_keys(
+    ///
+    /// They get the prefix `new` in place of `old`, and come from the saved `key_space`, or else from the cluster's own keys.
+    ///
+    /// # Errors
+    /// The backup has no such key that can be restored, or the cluster refuses.
+    pub async fn restore_keys(
         &self,
-        prefix: &str,
-        global: &Global,
-    ) -> Result<Report, Problem> {
-        let (old, new) = (
-            text::bytes(prefix, global.hex)?,
-            text::bytes(self.new_name.as_deref().unwrap_or(prefix), global.hex)?,
-        );
-        let (cluster, key_space) = (Cluster::new(global)?, self.from_keyspace.as_deref());
+        old: &[u8],
+        new: &[u8],
+        key_space: Option<&str>,
+    ) -> Result<Counts, Error> {
+        let prefix = String::from_utf8_lossy(old);
         let backup = self
-            .choose(Some(&cluster), |directory| {
+            .choose(|directory| {
                 key_space.map_or_else(|| directory.newest_cluster(), |it| directory.newest_with(it))
             })
             .await?;
         let part = key_space.map_or(Ok(backup.manifest().first()), |it| part_of(&backup, it))?;
-        let versions = SnapshotState::versions_below(&old);
+        let versions = SnapshotState::versions_below(old);
         let copy = LocalCopy::of(&backup, part, move |key| key.starts_with(&versions))?;
         let (mut range, [mut restored, mut existing, mut left_out]) = (
             Range {
                 limit: KEYS_MAX,
-                ..Range::of(KeyRange { start: old.clone().into(), end: RangeEnd::Unbounded })
+                ..Range::of(KeyRange {
+                    start: Bytes::copy_from_slice(old),
+                    end: RangeEnd::Unbounded,
+                })
             },
             [0; 3],
         );
@@ -57,7 +59,7 @@ impl Restore {
             keys.pop_if(|it| has_others && it.value.len() > BYTES_MAX);
             let Some(last) = keys.last() else { break };
             range.range.start = [&last.key[..], &[0]].concat().into();
-            keys.iter_mut().for_each(|it| it.key = [&new, &it.key[old.len()..]].concat().into());
+            keys.iter_mut().for_each(|it| it.key = [new, &it.key[old.len()..]].concat().into());
             // A lock or a registration must not come back without its owner, and a znode is more than its key.
             left_out += keys
                 .extract_if(.., |it| {
@@ -65,39 +67,33 @@ impl Restore {
                 })
                 .count() as u64;
             let count = keys.len() as u64;
-            let written = self
-                .put_all(&cluster, keys)
-                .await
-                .map_err(|problem| interrupted(problem, restored, "keys"))?;
+            let written =
+                self.put_all(keys).await.map_err(|error| interrupted(error, restored, "keys"))?;
             (restored, existing) = (restored + written, existing + count - written);
         }
         if restored + existing + left_out == 0 {
-            return Err(Problem::Refused(format!(
+            return Err(Error::Refused(format!(
                 "the backup {} has no key that begins with {prefix:?}: check the prefix, or choose an older one with --at",
                 backup.name()
             )));
         }
         if restored + existing == 0 {
-            return Err(Problem::Refused(format!(
+            return Err(Error::Refused(format!(
                 "all {left_out} keys that begin with {prefix:?} are znodes or had a lease. Restore znodes with --znodes PATH; \
                  a key with a lease comes back only when its owner writes it again"
             )));
         }
         if existing > 0 {
-            eprintln!(
-                "{existing} keys were skipped because they exist, whatever their values: --overwrite replaces them"
-            );
+            self.reporter.note(format!("{existing} keys were skipped because they exist, whatever their values: --overwrite replaces them"));
         }
         if left_out > 0 {
-            eprintln!(
-                "{left_out} keys are left out, because they had a lease or are znodes. --znodes restores znodes"
-            );
+            self.reporter.note(format!("{left_out} keys are left out, because they had a lease or are znodes. --znodes restores znodes"));
         }
         Ok(counts(&backup, [("restored", restored), ("skipped", existing + left_out)]))
     }
 
     /// Returns the number of keys that it has written.
-    async fn put_all(&self, cluster: &Cluster, keys: Vec<KeyValue>) -> Result<u64, Problem> {
+    async fn put_all(&self, keys: Vec<KeyValue>) -> Result<u64, Error> {
         let is_absent = |key: Bytes| Compare {
             key,
             target: CompareTarget::Version.into(),
@@ -105,7 +101,7 @@ impl Restore {
             ..Compare::default()
         };
         let put = |KeyValue { key, value, .. }| {
-            let compare = Vec::from_iter((!self.overwrite).then(|| is_absent(key.clone())));
+            let compare = Vec::from_iter((!self.overwrites).then(|| is_absent(key.clone())));
             let success = vec![RequestOp {
                 request: Some(Request::RequestPut(PutRequest {
                     key,
@@ -123,9 +119,10 @@ impl Restore {
         };
         let request =
             &TxnRequest { success: keys.into_iter().map(put).collect(), ..TxnRequest::default() };
-        let done = cluster
-            .call(Kind::Once, |channel| async { KvClient::new(channel).txn(request.clone()).await })
-            .await?;
+        let done = try_send(self.cluster, Kind::Once, |channel| async {
+            KvClient::new(channel).txn(request.clone()).await
+        })
+        .await?;
         let has_written = |it: &&ResponseOp| matches!(&it.response, Some(Response::ResponseTxn(txn)) if txn.succeeded);
         Ok(done.responses.iter().filter(has_written).count() as u64)
     }

@@ -1,11 +1,10 @@
 //! Reads the files of a backup for a restore.
 
-use crate::backup::file_name;
+use crate::{Error, Reporter};
 use bytes::Bytes;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use synod_backup::{Backup, BackupError, FileRecord, FilesDamage, Record, RepeatedBlobs, Verifier};
-use synod_cli::problem::Problem;
 use synod_files_server::{Document, Name, RestoreItem, Saved, Settings, Versioning};
 use tokio::sync::mpsc::{self, Receiver, Sender};
 use tokio::sync::oneshot;
@@ -19,49 +18,69 @@ const QUEUED_ITEMS_MAX: usize = 64;
 
 /// A bucket, and the prefix of some of its objects.
 #[derive(Clone, Debug)]
-pub(super) struct Only {
+pub struct Only {
     bucket: String,
     prefix: String,
 }
 
 impl Only {
-    pub(super) fn parse(text: &str) -> Result<Self, String> {
+    /// Parses `BUCKET[/PREFIX]`.
+    ///
+    /// # Errors
+    /// No bucket can have that name.
+    pub fn parse(text: &str) -> Result<Self, String> {
         let text = text.strip_prefix("s3://").unwrap_or(text);
         let (bucket, prefix) = text.split_once('/').unwrap_or((text, ""));
         synod_files_server::check_bucket_name(bucket).map_err(|refusal| refusal.to_string())?;
         Ok(Self { bucket: bucket.to_owned(), prefix: prefix.to_owned() })
     }
 
-    pub(super) fn contains(&self, bucket: &str, key: &str) -> bool {
+    pub(crate) fn contains(&self, bucket: &str, key: &str) -> bool {
         bucket == self.bucket && key.starts_with(&self.prefix)
     }
 }
 
+/// The objects that the operator does without, instead of having the restore refused.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Skips {
+    /// Those that are damaged in the backup.
+    pub damaged: bool,
+    /// Those that are encrypted with a master key.
+    pub encrypted: bool,
+}
+
 /// Files of a backup that a restore may write. It gets no byte that was not checked.
 #[derive(Clone)]
-pub(super) struct Verified {
+pub(crate) struct Verified {
     backup: Backup,
     only: Option<Only>,
     /// What replaces `only` in the names.
     target: Option<Only>,
     damage: Arc<FilesDamage>,
     skips_encrypted: bool,
+    reporter: Reporter,
     /// The ids of the master keys that the restored objects need.
-    pub(super) master_keys: Vec<u64>,
+    pub(crate) master_keys: Vec<u64>,
 }
 
 /// The thread that reads the items.
-pub(super) struct Reading(JoinHandle<Result<(), BackupError>>);
+pub(crate) struct Reading(JoinHandle<Result<(), BackupError>>);
 
 fn is_selected(only: Option<&Only>, key: &[u8]) -> bool {
     only.is_none_or(|only| Saved::is_within(key, &only.bucket, &only.prefix))
 }
 
-pub(super) fn describe_damage(error: &BackupError) -> String {
+pub(crate) fn describe_damage(error: &BackupError) -> String {
     format!(
         "{error}. `synod backup verify` lists all damage. Take the file from a copy of the backups, choose \
          another --backup, or restore the other files with --skip-damaged-files"
     )
+}
+
+/// The name of the object with this key in a backup, quoted for a terminal.
+fn file_name(key: &[u8]) -> String {
+    let name = Saved::name_in(key).map(|name| name.to_string());
+    format!("{:?}", name.unwrap_or_default())
 }
 
 fn master_key_of(record: &FileRecord) -> Option<u64> {
@@ -71,38 +90,48 @@ fn master_key_of(record: &FileRecord) -> Option<u64> {
 impl Verified {
     /// Reads all files, or only some. Refuses damage, unless what it affects is to be left out. All files in a store are too
     /// many to download twice, so their damage shows while they are restored.
-    pub(super) fn check(
+    pub(crate) fn check(
         backup: &Backup,
         only: Option<Only>,
-        [skips_damaged, skips_encrypted]: [bool; 2],
-    ) -> Result<Self, Problem> {
+        skips: Skips,
+        reporter: Reporter,
+    ) -> Result<Self, Error> {
+        if let Some(Only { bucket, .. }) = &only
+            && backup.manifest().skipped_buckets().contains(bucket)
+        {
+            return Err(Error::Refused(format!(
+                "the backup {} has left out, by the setting backup-skip-buckets, the objects of {bucket}: choose an \
+                 older one with --at or --backup",
+                backup.name()
+            )));
+        }
         let is_wanted = |key: &[u8]| is_selected(only.as_ref(), key);
-        let damage = if backup.is_in_store() && only.is_none() && !skips_damaged {
+        let damage = if backup.is_in_store() && only.is_none() && !skips.damaged {
             FilesDamage::default()
         } else {
             Verifier::default().verify_files(backup, is_wanted)
         };
         if let Some(error) = damage.errors.iter().find(|it| matches!(it, BackupError::Store { .. }))
         {
-            return Err(Problem::Refused(error.to_string()));
+            return Err(Error::Refused(error.to_string()));
         }
-        if let (Some(first), false) = (damage.errors.first(), skips_damaged) {
-            return Err(Problem::Refused(describe_damage(first)));
+        if let (Some(first), false) = (damage.errors.first(), skips.damaged) {
+            return Err(Error::Refused(describe_damage(first)));
         }
-        damage.errors.iter().for_each(|error| eprintln!("WARNING: {error}"));
+        damage.errors.iter().for_each(|error| reporter.warn(error.to_string()));
         let is_selected = |record: FileRecord| is_wanted(&record.key);
         if let Some(only) =
             only.as_ref().filter(|_| !backup.file_records().flatten().any(is_selected))
         {
             let (name, bucket) = (backup.name(), &only.bucket);
-            return Err(Problem::Refused(format!("the backup {name} has no bucket {bucket}")));
+            return Err(Error::Refused(format!("the backup {name} has no bucket {bucket}")));
         }
         let is_object =
             |record: FileRecord| is_wanted(&record.key) && Saved::name_in(&record.key).is_some();
         if let Some(Only { bucket, prefix }) = only.as_ref().filter(|it| !it.prefix.is_empty())
             && !backup.file_records().flatten().any(is_object)
         {
-            return Err(Problem::Refused(format!(
+            return Err(Error::Refused(format!(
                 "the backup {} has no object in {bucket} that begins with {prefix:?}: check the prefix, or choose an older --backup",
                 backup.name()
             )));
@@ -117,7 +146,7 @@ impl Verified {
             let records = backup.file_records().flatten().filter(|it| is_wanted(&it.key));
             master_keys = records.filter_map(|it| master_key_of(&it)).collect();
         }
-        let skips_encrypted = skips_encrypted && !master_keys.is_empty();
+        let skips_encrypted = skips.encrypted && !master_keys.is_empty();
         let master_keys = master_keys.into_iter().filter(|_| !skips_encrypted).collect();
         Ok(Self {
             backup: backup.clone(),
@@ -125,18 +154,19 @@ impl Verified {
             target: None,
             damage: Arc::new(damage),
             skips_encrypted,
+            reporter,
             master_keys,
         })
     }
 
     /// The same files under another bucket and prefix. Refuses names that would be invalid.
-    pub(super) fn renamed(self, target: Option<Only>) -> Result<Self, Problem> {
+    pub(crate) fn renamed(self, target: Option<Only>) -> Result<Self, Error> {
         if let Some((from, to)) = self.only.as_ref().zip(target.as_ref())
             && from.prefix.ends_with('/')
             && !to.prefix.is_empty()
             && !to.prefix.ends_with('/')
         {
-            return Err(Problem::Usage(
+            return Err(Error::Invalid(
                 "--only names a folder, so end --as with a slash, too".to_owned(),
             ));
         }
@@ -147,9 +177,7 @@ impl Verified {
                 .file_records()
                 .flatten()
                 .filter(|it| is_selected(files.only.as_ref(), &it.key));
-            selected
-                .try_for_each(|it| files.at_target(&it).map(drop))
-                .map_err(crate::backup::refused)?;
+            selected.try_for_each(|it| files.at_target(&it).map(drop))?;
         }
         Ok(files)
     }
@@ -195,7 +223,7 @@ impl Verified {
     }
 
     /// The selected records, as the cluster gets them.
-    pub(super) fn records(&self) -> Receiver<Record> {
+    pub(crate) fn records(&self) -> Receiver<Record> {
         let (records, received) = mpsc::channel(QUEUED_ITEMS_MAX);
         let files = self.clone();
         tokio::task::spawn_blocking(move || {
@@ -210,18 +238,17 @@ impl Verified {
         received
     }
 
-    /// The exit code of a restore that has ended: 4 if it has left out objects that are encrypted, damaged in the backup, or
-    /// were lost before it.
-    pub(super) fn exit_code(&self) -> Option<u8> {
+    /// Whether a restore leaves out no object: none that is encrypted, damaged in the backup, or was lost before it.
+    pub(crate) fn is_complete(&self) -> bool {
         let has_lost = self.backup.manifest().files.iter().any(|files| files.lost > 0);
         let is_wanted_and_lost =
             |record: FileRecord| record.is_lost() && is_selected(self.only.as_ref(), &record.key);
         let lacks_lost = has_lost && self.backup.file_records().flatten().any(is_wanted_and_lost);
-        (lacks_lost || self.skips_encrypted || !self.damage.errors.is_empty()).then_some(4)
+        !lacks_lost && !self.skips_encrypted && self.damage.errors.is_empty()
     }
 
     /// Reads the records behind a key, with their bytes. If the restore `takes_offers`, it reads repeated bytes only on request.
-    pub(super) fn read_after(
+    pub(crate) fn read_after(
         self,
         position: Bytes,
         takes_offers: bool,
@@ -291,7 +318,7 @@ impl Verified {
             return false;
         }
         let Some(why) = self.why_left_out(record) else { return true };
-        eprintln!("WARNING: {} is not restored: {why}", file_name(&record.key));
+        self.reporter.warn(format!("{} is not restored: {why}", file_name(&record.key)));
         false
     }
 
@@ -307,7 +334,7 @@ impl Verified {
 
 impl Reading {
     /// Why the items have ended early, if they have. Ask once they are no longer received.
-    pub(super) async fn error(self) -> Option<BackupError> {
+    pub(crate) async fn error(self) -> Option<BackupError> {
         self.0.await.expect("reading a backup never panics").err()
     }
 }

@@ -1,5 +1,6 @@
 //! Tells the operator how far a restore from a store has come.
 
+use crate::Reporter;
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
@@ -8,14 +9,14 @@ use synod_backup::repository::RestoreProgress;
 
 const INTERVAL: Duration = Duration::from_secs(5);
 
-/// Prints a line at each interval, until it is dropped.
-pub(super) struct ProgressLines {
+/// Reports a line at each interval, until it is dropped.
+pub(crate) struct ProgressLines {
     stop: Sender<()>,
     thread: Option<JoinHandle<()>>,
 }
 
 impl ProgressLines {
-    pub(super) fn start(backup: &Backup, total_bytes: u64) -> Self {
+    pub(crate) fn start(backup: &Backup, total_bytes: u64, reporter: Reporter) -> Self {
         let backup = backup.clone();
         let began = Instant::now();
         let (stop, stopped) = mpsc::channel();
@@ -24,7 +25,7 @@ impl ProgressLines {
             while stopped.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout)
                 && let Some(progress) = backup.progress(total_bytes)
             {
-                eprintln!("{}", line(&progress, began.elapsed()));
+                reporter.note(line(&progress, began.elapsed()));
             }
         });
         Self { stop, thread: thread.ok() }

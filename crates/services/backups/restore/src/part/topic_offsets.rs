@@ -1,12 +1,12 @@
 //! Carries the committed offsets of consumer groups over to a restored topic, whose messages have new offsets. Without them, the
 //! groups would read the whole topic again, or skip what they had not read.
 
-use super::part::{send, unreadable};
+use super::unreadable;
+use crate::calls::send;
+use crate::{Error, Reporter};
 use std::collections::BTreeMap;
 use synod_api::synod::streams::v1::{self as pb, streams_client::StreamsClient};
-use synod_cli::connection::Cluster;
-use synod_cli::problem::Problem;
-use synod_client::Kind;
+use synod_client::{Client, Kind};
 use synod_kafka_rules::groups;
 use synod_mvcc::Reader;
 use synod_partitions::TopicId;
@@ -29,7 +29,7 @@ pub(super) struct Positions {
 
 impl Positions {
     /// Those of each partition of a topic, in the saved state of the service group.
-    pub(super) fn read(state: &Reader, topic: TopicId) -> Result<BTreeMap<u32, Self>, Problem> {
+    pub(super) fn read(state: &Reader, topic: TopicId) -> Result<BTreeMap<u32, Self>, Error> {
         let mut partitions = BTreeMap::<u32, Self>::new();
         for (group, _) in groups::list(state).map_err(unreadable)? {
             for saved in groups::offsets(state, &group).map_err(unreadable)? {
@@ -52,8 +52,14 @@ impl Positions {
         }
     }
 
-    /// Commits the new offsets. Prints how to set each one that the cluster refuses, and returns whether it has taken all.
-    pub(super) async fn commit(self, cluster: &Cluster, topic: &str, partition: u32) -> bool {
+    /// Commits the new offsets. Reports how to set each one that the cluster refuses, and returns whether it has taken all.
+    pub(super) async fn commit(
+        self,
+        cluster: &Client,
+        topic: &str,
+        partition: u32,
+        reporter: Reporter,
+    ) -> bool {
         assert!(self.ahead.is_empty(), "the copy has passed the end of the partition");
         let mut is_complete = true;
         for (Group { name: group, metadata }, offset) in self.reached {
@@ -74,13 +80,11 @@ impl Positions {
             });
             let refusal = match restored.await {
                 Ok(mut response) => response.skipped.pop(),
-                Err(problem) => Some(problem.reason().trim_end_matches('.').to_owned()),
+                Err(error) => Some(error.clause()),
             };
             if let Some(reason) = refusal {
-                eprintln!(
-                    "WARNING: the consumer group {group:?} lacks its saved offset: {reason}. Set it with `synod consumer-group reset \
-                     {group:?} --topic {topic} --partition {partition} --to-offset {offset}`"
-                );
+                reporter.warn(format!("the consumer group {group:?} lacks its saved offset: {reason}. Set it with `synod consumer-group reset \
+                     {group:?} --topic {topic} --partition {partition} --to-offset {offset}`"));
                 is_complete = false;
             }
         }

@@ -1,44 +1,34 @@
 //! Sends one key space of a backup to a running cluster.
 
-use super::refused;
-use std::time::Duration;
-use synod_api::etcdserverpb::StatusRequest;
-use synod_api::etcdserverpb::maintenance_client::MaintenanceClient;
+use crate::Error;
+use crate::calls::{while_answering, working_channel};
 use synod_api::synod::backup::v1::backup_client::BackupClient;
 use synod_api::synod::backup::v1::{
     AccountsRecord, RecordPiece, RestoreKeySpaceRequest as Request, RestoreStart,
 };
 use synod_backup::{Backup, BackupError, Part, Record, Records};
-use synod_cli::connection::Cluster;
-use synod_cli::problem::Problem;
-use synod_client::{Fate, UserChannel};
+use synod_client::{Client, Fate};
+use synod_contract::refusals::explain;
 use tokio::sync::mpsc::{self, Sender};
 use tokio::sync::oneshot;
-use tokio::time::{sleep, timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
 /// A request has about so many bytes, at most twice as many: less than any member accepts.
 const REQUEST_BYTES: usize = 128 << 10;
 
-/// How often the member is asked whether it still runs.
-const PROBE_INTERVAL: Duration = Duration::from_secs(5);
-
-/// How long it may take to answer that, also behind the data on a slow link.
-const SILENCE_MAX: Duration = Duration::from_secs(30);
-
 /// What the encoding adds to a record, in bytes.
 const OVERHEAD_BYTES: usize = 16;
 
 /// Completes once the key space exists. Takes as long as its data needs, whatever the command's timeout is.
 pub(super) async fn upload(
-    cluster: &Cluster,
+    cluster: &Client,
     backup: &Backup,
     part: &Part,
     start: RestoreStart,
-) -> Result<(), Problem> {
-    let (accounts, records) = (backup.accounts(part).map_err(refused)?, backup.records(part));
-    let channel = cluster.working_channel().await?;
+) -> Result<(), Error> {
+    let (accounts, records) = (backup.accounts(part)?, backup.records(part));
+    let channel = working_channel(cluster).await?;
     let mut client = BackupClient::new(channel.clone());
     let (requests, stream) = mpsc::channel(1);
     let mut batch =
@@ -50,34 +40,21 @@ pub(super) async fn upload(
             let _ = damage.send(error);
         }
     });
-    let restored = tokio::select! {
-        restored = client.restore_key_space(ReceiverStream::new(stream)) => restored,
-        () = until_silent(channel) => Err(Status::deadline_exceeded("the member no longer answers")),
-    };
+    let restored =
+        while_answering(channel, client.restore_key_space(ReceiverStream::new(stream))).await;
     match restored {
         Ok(_) => Ok(()),
         // A damaged file ends the stream early, which the member refuses.
-        Err(status) => Err(found.try_recv().map_or_else(|_| problem(&status), refused)),
+        Err(status) => Err(found.try_recv().map_or_else(|_| error_of(&status), Error::from)),
     }
 }
 
-/// Completes once a member that keeps its connection open no longer answers on it.
-pub(super) async fn until_silent(channel: UserChannel) {
-    let mut member = MaintenanceClient::new(channel);
-    loop {
-        sleep(PROBE_INTERVAL).await;
-        if timeout(SILENCE_MAX, member.status(StatusRequest {})).await.is_err() {
-            return;
-        }
-    }
-}
-
-fn problem(status: &Status) -> Problem {
+fn error_of(status: &Status) -> Error {
     let text = status.message().trim_start_matches("synod: ");
     match Fate::of(status) {
-        Fate::Refused => Problem::refused_with(text),
-        Fate::NotDone => Problem::Unavailable(text.to_owned()),
-        Fate::MaybeDone => Problem::Unknown(format!(
+        Fate::Refused => Error::Refused(explain(text)),
+        Fate::NotDone => Error::Unavailable(text.to_owned()),
+        Fate::MaybeDone => Error::Unknown(format!(
             "{text}; `synod keyspace list` shows the key space once it is complete"
         )),
     }

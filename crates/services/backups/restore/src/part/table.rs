@@ -1,7 +1,10 @@
-//! `synod backup restore --table`: creates the table, fills it, and then gives it the rest of its definition.
+//! Restores a table: creates it, fills it, and then gives it the rest of its definition.
 
-use super::Restore;
-use super::part::{LocalCopy, Pages, batches, counts, lacks, send, unreadable, warn_of_lost_quota};
+use super::{
+    Counts, LocalCopy, Pages, PartRestore, batches, counts, lacks, unreadable, warn_of_lost_quota,
+};
+use crate::calls::send;
+use crate::{Error, Reporter};
 use bytes::Bytes;
 use futures::stream::{FuturesUnordered, TryStreamExt};
 use std::collections::BTreeMap;
@@ -9,17 +12,13 @@ use std::time::Duration;
 use synod_api::synod::clock::v1::{StatusRequest, clock_client::ClockClient};
 use synod_api::synod::tables::v1::{self as pb, tables_client::TablesClient};
 use synod_backup::{Backup, BackupDirectory};
-use synod_cli::Global;
-use synod_cli::connection::Cluster;
-use synod_cli::output::Report;
-use synod_cli::problem::Problem;
-use synod_client::Kind;
+use synod_client::{Client, Kind};
 use synod_consensus::GroupId;
 use synod_items::codec::Field;
 use synod_items::{Item, Number, Value};
 use synod_mvcc::{KeyRange, SnapshotState};
 use synod_table_rules::restore::{key_prefixes, newest_record};
-use synod_table_rules::{Entry, Error, IndexKind, TABLES, Table, check_name, layout};
+use synod_table_rules::{Entry, IndexKind, TABLES, Table, check_name, layout};
 
 /// The batches in flight: enough to fill the next entry of the log while one is written.
 const REQUESTS_MAX: usize = 8;
@@ -27,29 +26,27 @@ const REQUESTS_MAX: usize = 8;
 /// The pause between two questions about the backfills. Each makes the member measure the table.
 const BACKFILL_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-impl Restore {
+impl PartRestore<'_> {
     /// Creates a table of a backup in the running cluster.
-    pub(super) async fn restore_table(
-        &self,
-        name: &str,
-        global: &Global,
-    ) -> Result<Report, Problem> {
-        let new_name = self.new_name.as_deref().unwrap_or(name);
-        check_name("the name of a table", new_name).map_err(|why| Problem::Usage(why.0))?;
-        let cluster = Cluster::new(global)?;
-        let backup = self.choose(Some(&cluster), BackupDirectory::newest_cluster).await?;
+    ///
+    /// # Errors
+    /// The backup lacks it, or `new_name` is taken. After [`Error::Incomplete`], the new table must be deleted.
+    pub async fn restore_table(&self, name: &str, new_name: &str) -> Result<Counts, Error> {
+        check_name("the name of a table", new_name).map_err(|why| Error::Invalid(why.0))?;
+        let cluster = self.cluster;
+        let backup = self.choose(BackupDirectory::newest_cluster).await?;
         let mut saved = TableCopy::read(&backup, name)?;
-        let target = NewTable::create(&cluster, new_name, &saved.table).await?;
-        let incomplete = |problem: Problem| {
-            Problem::Incomplete(format!(
+        let target = NewTable::create(cluster, new_name, &saved.table).await?;
+        let incomplete = |error: Error| {
+            Error::Incomplete(format!(
                 "the table {new_name} is not complete: {}. Delete it, and repeat the command",
-                problem.reason().trim_end_matches('.')
+                error.clause()
             ))
         };
         let Filled { items, first_expiry } = target.fill(&saved).await.map_err(incomplete)?;
         let mut time_to_live_left_off = None;
         if let Some(first_expiry) = first_expiry
-            && first_expiry <= cluster_time_seconds(&cluster).await.map_err(incomplete)?.into()
+            && first_expiry <= cluster_time_seconds(cluster).await.map_err(incomplete)?.into()
         {
             time_to_live_left_off = saved.table.time_to_live().map(str::to_owned);
             saved.table.indexes.retain(|index| index.kind != IndexKind::Expiry);
@@ -57,20 +54,16 @@ impl Restore {
         target.finish(&saved).await.map_err(incomplete)?;
         if let Some(quota_bytes) = saved.quota_bytes {
             // Only now, because a table may have more than its quota.
-            target.restore_quota(quota_bytes).await;
+            target.restore_quota(quota_bytes, self.reporter).await;
         }
         if let Some(attribute) = time_to_live_left_off {
-            eprintln!(
-                "the time to live is off, because it would at once delete the restored items whose `{attribute}` has passed. To turn it \
+            self.reporter.note(format!("the time to live is off, because it would at once delete the restored items whose `{attribute}` has passed. To turn it \
                  on: aws dynamodb update-time-to-live --table-name {new_name} --time-to-live-specification \
-                 Enabled=true,AttributeName={attribute}"
-            );
+                 Enabled=true,AttributeName={attribute}"));
         }
-        if let Err(problem) = target.await_backfills().await {
-            eprintln!(
-                "WARNING: the table has all its items, but its indexes may still be backfilling: {}. See `synod table describe {new_name}`",
-                problem.reason()
-            );
+        if let Err(error) = target.await_backfills().await {
+            self.reporter.warn(format!("the table has all its items, but its indexes may still be backfilling: {}. See `synod table describe {new_name}`",
+                error.clause()));
         }
         let indexes = saved.table.named_indexes().count() as u64;
         Ok(counts(&backup, [("indexes", indexes), ("items", items)]))
@@ -87,12 +80,12 @@ struct TableCopy {
 }
 
 impl TableCopy {
-    fn read(backup: &Backup, name: &str) -> Result<Self, Problem> {
+    fn read(backup: &Backup, name: &str) -> Result<Self, Error> {
         let no_table = || lacks(backup, format!("no table {name}"));
         let service = backup.manifest().service(TABLES.name).ok_or_else(no_table)?;
         let catalog = LocalCopy::of(backup, &service.part, |_| true)?;
         let entry = match Entry::read(Some(&catalog.state.reader()), name) {
-            Err(Error::NotFound(_)) => return Err(no_table()),
+            Err(synod_table_rules::Error::NotFound(_)) => return Err(no_table()),
             found => found.map_err(unreadable)?,
         };
         let mut groups = BTreeMap::new();
@@ -131,7 +124,7 @@ impl Filled {
     }
 }
 
-async fn cluster_time_seconds(cluster: &Cluster) -> Result<u64, Problem> {
+async fn cluster_time_seconds(cluster: &Client) -> Result<u64, Error> {
     let status = send(cluster, Kind::Read, |channel| async {
         ClockClient::new(channel).status(StatusRequest {}).await
     });
@@ -140,13 +133,13 @@ async fn cluster_time_seconds(cluster: &Cluster) -> Result<u64, Problem> {
 
 /// The table that the command has created.
 struct NewTable<'a> {
-    cluster: &'a Cluster,
+    cluster: &'a Client,
     name: &'a str,
     id: u64,
 }
 
 impl<'a> NewTable<'a> {
-    async fn create(cluster: &'a Cluster, name: &'a str, saved: &Table) -> Result<Self, Problem> {
+    async fn create(cluster: &'a Client, name: &'a str, saved: &Table) -> Result<Self, Error> {
         let request =
             &pb::BeginRestoreRequest { table: name.to_owned(), definition: saved.encode() };
         let created = send(cluster, Kind::Once, |channel| async {
@@ -154,7 +147,7 @@ impl<'a> NewTable<'a> {
         });
         match created.await {
             Ok(created) => Ok(Self { cluster, name, id: created.table_id }),
-            Err(Problem::Refused(text)) => Err(Problem::Refused(format!(
+            Err(Error::Refused(text)) => Err(Error::Refused(format!(
                 "{}. A restore creates its table: --as gives it another name",
                 text.trim_end_matches('.')
             ))),
@@ -162,7 +155,7 @@ impl<'a> NewTable<'a> {
         }
     }
 
-    async fn fill(&self, saved: &TableCopy) -> Result<Filled, Problem> {
+    async fn fill(&self, saved: &TableCopy) -> Result<Filled, Error> {
         let mut requests = FuturesUnordered::new();
         let mut filled = Filled::default();
         // Only the owner of a shard counts: the target of a move has a partial copy, and a former owner an outdated one.
@@ -188,7 +181,7 @@ impl<'a> NewTable<'a> {
         Ok(filled)
     }
 
-    async fn put(&self, items: Vec<String>) -> Result<(), Problem> {
+    async fn put(&self, items: Vec<String>) -> Result<(), Error> {
         let request =
             &pb::RestoreItemsRequest { table: self.name.to_owned(), table_id: self.id, items };
         let put = send(self.cluster, Kind::Repeatable, |channel| async {
@@ -197,7 +190,7 @@ impl<'a> NewTable<'a> {
         put.await.map(drop)
     }
 
-    async fn finish(&self, saved: &TableCopy) -> Result<(), Problem> {
+    async fn finish(&self, saved: &TableCopy) -> Result<(), Error> {
         let request = &pb::FinishRestoreRequest {
             table: self.name.to_owned(),
             table_id: self.id,
@@ -210,19 +203,19 @@ impl<'a> NewTable<'a> {
         finished.await.map(drop)
     }
 
-    async fn restore_quota(&self, quota_bytes: u64) {
+    async fn restore_quota(&self, quota_bytes: u64, reporter: Reporter) {
         let request =
             &pb::SetQuotaRequest { table: self.name.to_owned(), quota_bytes: Some(quota_bytes) };
         let set = send(self.cluster, Kind::Repeatable, |channel| async {
             TablesClient::new(channel).set_quota(request.clone()).await
         });
-        if let Err(problem) = set.await {
-            warn_of_lost_quota("table", self.name, quota_bytes, &problem);
+        if let Err(error) = set.await {
+            warn_of_lost_quota(reporter, "table", self.name, quota_bytes, &error);
         }
     }
 
     /// Waits until clients can query every index.
-    async fn await_backfills(&self) -> Result<(), Problem> {
+    async fn await_backfills(&self) -> Result<(), Error> {
         let request = &pb::DescribeRequest { table: self.name.to_owned() };
         loop {
             let described = send(self.cluster, Kind::Read, |channel| async {

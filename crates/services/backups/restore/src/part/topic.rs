@@ -1,20 +1,17 @@
-//! `synod backup restore --topic`: creates the topic, and produces its committed messages again.
+//! Restores a topic: creates it, and produces its committed messages again.
 
-use super::part::{LocalCopy, counts, send, unreadable, warn_of_lost_quota};
 use super::topic_offsets::Positions;
-use super::{Restore, not_restored};
+use super::{Counts, LocalCopy, PartRestore, counts, unreadable, warn_of_lost_quota};
+use crate::calls::{send, try_send};
+use crate::{Error, Reporter};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use synod_api::synod::streams::v1::{
     CreateTopicRequest, SetTopicQuotaRequest, Setting, streams_client::StreamsClient,
 };
 use synod_backup::{Backup, BackupDirectory};
-use synod_cli::Global;
-use synod_cli::connection::Cluster;
-use synod_cli::output::Report;
-use synod_cli::problem::Problem;
-use synod_client::Kind;
+use synod_client::{Client, Kind};
 use synod_consensus::GroupId;
-use synod_kafka_client::{Client, Producer, Receipt};
+use synod_kafka_client::{Client as KafkaClient, Producer, Receipt};
 use synod_kafka_rules::STREAMS;
 use synod_kafka_rules::limits::{BATCH_BYTES_MAX, DECOMPRESSED_BYTES_MAX};
 use synod_kafka_rules::topics::{Topic, Topics};
@@ -41,17 +38,20 @@ fn settings_to_fill() -> [(&'static str, String); 3] {
     ]
 }
 
-impl Restore {
+impl PartRestore<'_> {
     /// Creates a topic of a backup in the running cluster.
-    pub(super) async fn restore_topic(
+    ///
+    /// # Errors
+    /// The backup lacks it, or `new_name` is taken. After [`Error::Incomplete`], the new topic must be deleted.
+    pub async fn restore_topic(
         &self,
         name: &str,
-        global: &Global,
-    ) -> Result<Report, Problem> {
-        let (cluster, new_name) = (Cluster::new(global)?, self.new_name.as_deref().unwrap_or(name));
-        let client = self.brokers.client(&cluster, global).await?;
+        new_name: &str,
+        client: &KafkaClient,
+    ) -> Result<Counts, Error> {
+        let Self { cluster, reporter, .. } = *self;
         client.brokers().await?;
-        let backup = self.choose(Some(&cluster), BackupDirectory::newest_cluster).await?;
+        let backup = self.choose(BackupDirectory::newest_cluster).await?;
         let SavedTopic { topic, groups, mut positions } = read_topic(&backup, name)?;
         if new_name != name {
             // No group has read a topic of this name.
@@ -67,40 +67,40 @@ impl Restore {
             partitions: topic.partitions.len() as u32,
             settings: settings.into(),
         };
-        let created = cluster.call(Kind::Once, |channel| async {
+        let created = try_send(cluster, Kind::Once, |channel| async {
             StreamsClient::new(channel).create_topic(request.clone()).await
         });
-        created.await.map_err(|problem| match problem {
-            Problem::Refused(text) => Problem::Refused(format!(
+        created.await.map_err(|error| match error {
+            Error::Refused(text) => Error::Refused(format!(
                 "{}. A restore creates its topic: --as gives it another name",
                 text.trim_end_matches('.')
             )),
             other => other,
         })?;
-        let filled = fill(&client, new_name, &topic, &groups, &mut positions).await;
-        let messages = filled.map_err(|problem| {
-            Problem::Incomplete(format!(
+        let filled = fill(client, new_name, &topic, &groups, &mut positions, reporter).await;
+        let messages = filled.map_err(|error| {
+            Error::Incomplete(format!(
                 "the topic {new_name} is not complete: {}. Delete it, and repeat the command",
-                problem.reason()
+                error.clause()
             ))
         })?;
-        restore_replicas(&client, new_name, &topic).await;
+        restore_replicas(client, new_name, &topic, reporter).await;
         if let Some(quota_bytes) = topic.quota_bytes {
             // Only now, because a topic may have more than its quota.
-            restore_quota(&cluster, new_name, quota_bytes).await;
+            restore_quota(cluster, new_name, quota_bytes, reporter).await;
         }
         let mut has_all_offsets = true;
         for (partition, positions) in positions {
-            has_all_offsets &= positions.commit(&cluster, new_name, partition).await;
+            has_all_offsets &= positions.commit(cluster, new_name, partition, reporter).await;
         }
         let partitions = topic.partitions.len() as u64;
-        let report = counts(&backup, [("partitions", partitions), ("messages", messages)]);
-        Ok(Report { exit_code: (!has_all_offsets).then_some(4), ..report })
+        let counts = counts(&backup, [("partitions", partitions), ("messages", messages)]);
+        Ok(Counts { is_complete: has_all_offsets, ..counts })
     }
 }
 
 /// Asks for the replicas that the topic's clients had asked for.
-async fn restore_replicas(client: &Client, name: &str, topic: &Topic) {
+async fn restore_replicas(client: &KafkaClient, name: &str, topic: &Topic, reporter: Reporter) {
     let indexes = (0..).take(topic.partitions.len());
     let mut assignments: BTreeMap<_, _> =
         indexes.filter_map(|index| Some((index, topic.replicas.assignment(index)?))).collect();
@@ -115,19 +115,17 @@ async fn restore_replicas(client: &Client, name: &str, topic: &Topic) {
         *brokers = (1..).take(brokers.len()).collect();
     }
     if let Err(error) = client.reassign(name, &assignments).await {
-        eprintln!(
-            "WARNING: the topic is complete, but may report other replicas to Kafka's clients than before: {error}. A reassignment sets them"
-        );
+        reporter.warn(format!("the topic is complete, but may report other replicas to Kafka's clients than before: {error}. A reassignment sets them"));
     }
 }
 
-async fn restore_quota(cluster: &Cluster, name: &str, quota_bytes: u64) {
+async fn restore_quota(cluster: &Client, name: &str, quota_bytes: u64, reporter: Reporter) {
     let request = &SetTopicQuotaRequest { topic: name.to_owned(), quota_bytes: Some(quota_bytes) };
     let set = send(cluster, Kind::Repeatable, |channel| async {
         StreamsClient::new(channel).set_topic_quota(request.clone()).await
     });
-    if let Err(problem) = set.await {
-        warn_of_lost_quota("topic", name, quota_bytes, &problem);
+    if let Err(error) = set.await {
+        warn_of_lost_quota(reporter, "topic", name, quota_bytes, &error);
     }
 }
 
@@ -140,9 +138,9 @@ struct SavedTopic {
     positions: BTreeMap<u32, Positions>,
 }
 
-fn read_topic(backup: &Backup, name: &str) -> Result<SavedTopic, Problem> {
+fn read_topic(backup: &Backup, name: &str) -> Result<SavedTopic, Error> {
     let lacks = |what: &str| {
-        Problem::Refused(format!(
+        Error::Refused(format!(
             "the backup {} has {what} {name}: choose an older one with --at or --backup",
             backup.name()
         ))
@@ -151,6 +149,9 @@ fn read_topic(backup: &Backup, name: &str) -> Result<SavedTopic, Problem> {
     let service = LocalCopy::of(backup, &saved.part, |_| true)?;
     let topics = Topics::read(&service.state.reader()).map_err(unreadable)?;
     let topic = Topic::clone(topics.by_name(name).ok_or_else(|| lacks("no topic"))?);
+    if backup.skips_topic(topic.id) {
+        return Err(lacks("left out, by the setting backup-skip-topics, the messages of"));
+    }
     let endings = Ending::all(&service.state.reader()).map_err(unreadable)?;
     let (mut groups, id) = (BTreeMap::new(), topic.id);
     for group in BTreeSet::from_iter(topic.partitions.clone()) {
@@ -169,9 +170,7 @@ fn read_topic(backup: &Backup, name: &str) -> Result<SavedTopic, Problem> {
                 markers.push(Marker { producer, serial, commits, partitions: vec![partition] });
             }
         }
-        copy.state
-            .apply(&PartitionCommand::EndTransactions { time_ms: 0, markers }.into())
-            .map_err(not_restored)?;
+        copy.state.apply(&PartitionCommand::EndTransactions { time_ms: 0, markers }.into())?;
         groups.insert(group, copy);
     }
     let mut positions = Positions::read(&service.state.reader(), id)?;
@@ -181,12 +180,13 @@ fn read_topic(backup: &Backup, name: &str) -> Result<SavedTopic, Problem> {
 
 /// Produces the messages, and then gives the topic its own settings. Returns the number of messages.
 async fn fill(
-    client: &Client,
+    client: &KafkaClient,
     name: &str,
     topic: &Topic,
     groups: &BTreeMap<GroupId, LocalCopy>,
     positions: &mut BTreeMap<u32, Positions>,
-) -> Result<u64, Problem> {
+    reporter: Reporter,
+) -> Result<u64, Error> {
     let (mut messages, mut renumbered) = (0, 0);
     for (index, group) in (0_i32..).zip(&topic.partitions) {
         let mut sender = Sender {
@@ -220,16 +220,14 @@ async fn fill(
     );
     client.change_settings(name, &settings).await?;
     if renumbered > 0 {
-        eprintln!(
-            "the messages have new offsets in {renumbered} partitions, since the old ones did not begin at 0 or had gaps. That matters to consumers that keep their offsets outside of Synod"
-        );
+        reporter.note(format!("the messages have new offsets in {renumbered} partitions, since the old ones did not begin at 0 or had gaps. That matters to consumers that keep their offsets outside of Synod"));
     }
     Ok(messages)
 }
 
 /// Fills one partition.
 struct Sender<'a> {
-    client: &'a Client,
+    client: &'a KafkaClient,
     topic: &'a str,
     partition: i32,
     /// Batches keep their codec, which their consumers can read.
@@ -242,7 +240,7 @@ struct Sender<'a> {
 
 impl Sender<'_> {
     /// Returns the end of the partition in the backup.
-    async fn copy(&mut self, state: &Reader, id: PartitionId) -> Result<i64, Problem> {
+    async fn copy(&mut self, state: &Reader, id: PartitionId) -> Result<i64, Error> {
         let partition = state.partition(id).map_err(unreadable)?;
         let mut next = partition.start;
         loop {
@@ -273,7 +271,7 @@ impl Sender<'_> {
         &mut self,
         DatedBatch { first_offset, batch, .. }: &DatedBatch,
         start: i64,
-    ) -> Result<(), Problem> {
+    ) -> Result<(), Error> {
         let records = records::read(batch.bytes(), DECOMPRESSED_BYTES_MAX).map_err(unreadable)?;
         if self.producer.as_ref().is_none_or(|(codec, _)| *codec != records.codec()) {
             self.send(0).await?;
@@ -296,7 +294,7 @@ impl Sender<'_> {
     }
 
     /// Sends the batch, and waits until at most so many are not acknowledged.
-    async fn send(&mut self, open_max: usize) -> Result<(), Problem> {
+    async fn send(&mut self, open_max: usize) -> Result<(), Error> {
         if let Some((_, producer)) = self.producer.as_ref().filter(|_| self.batch.count() > 0) {
             self.receipts
                 .push_back(producer.send(self.partition, std::mem::take(&mut self.batch)).await);

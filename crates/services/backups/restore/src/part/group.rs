@@ -1,16 +1,13 @@
-//! `synod backup restore --group`: sets the committed offsets of a consumer group.
+//! Restores the committed offsets of a consumer group.
 
-use super::Restore;
-use super::part::{LocalCopy, batches, counts, interrupted, lacks, send, unreadable};
+use super::{Counts, LocalCopy, PartRestore, batches, counts, interrupted, lacks, unreadable};
+use crate::Error;
+use crate::calls::send;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use synod_api::synod::streams::v1::{self as pb, streams_client::StreamsClient};
 use synod_backup::{Backup, BackupDirectory};
-use synod_cli::Global;
-use synod_cli::connection::Cluster;
-use synod_cli::output::Report;
-use synod_cli::problem::Problem;
-use synod_client::Kind;
+use synod_client::{Client, Kind};
 use synod_kafka_rules::topics::Topics;
 use synod_kafka_rules::{STREAMS, groups};
 
@@ -20,22 +17,20 @@ const ADVICE: &str = "`synod consumer-group reset` sets an offset in another way
 /// What the operator can do about an offset that the group has.
 const OVERWRITE_ADVICE: &str = "--overwrite replaces committed offsets, and the group then reads the messages behind the saved ones again";
 
-impl Restore {
+impl PartRestore<'_> {
     /// Gives a consumer group of the running cluster the offsets that one had in a backup.
-    pub(super) async fn restore_group(
-        &self,
-        name: &str,
-        global: &Global,
-    ) -> Result<Report, Problem> {
-        let new_name = self.new_name.as_deref().unwrap_or(name);
-        let cluster = Cluster::new(global)?;
-        let backup = self.choose(Some(&cluster), BackupDirectory::newest_cluster).await?;
+    ///
+    /// # Errors
+    /// No saved offset fits the cluster, or the group has members.
+    pub async fn restore_group(&self, name: &str, new_name: &str) -> Result<Counts, Error> {
+        let cluster = self.cluster;
+        let backup = self.choose(BackupDirectory::newest_cluster).await?;
         let mut saved = read_offsets(&backup, name)?;
         let total = saved.len() as u64;
         let mut kept = 0;
         // The member decides, atomically. This check serves members of release 0.5, which ignore `keeps_committed`.
-        if !self.overwrite {
-            let committed = committed_offsets(&cluster, new_name).await?;
+        if !self.overwrites {
+            let committed = committed_offsets(cluster, new_name).await?;
             let differs = |saved: &mut pb::SavedOffset| {
                 let current = committed.get(&(saved.topic.clone(), saved.partition));
                 current.is_some_and(|offset| *offset != saved.offset)
@@ -49,13 +44,12 @@ impl Restore {
             let request = &pb::RestoreOffsetsRequest {
                 consumer_group: new_name.to_owned(),
                 offsets,
-                keeps_committed: !self.overwrite,
+                keeps_committed: !self.overwrites,
             };
-            let written = send(&cluster, Kind::Repeatable, |channel| async {
+            let written = send(cluster, Kind::Repeatable, |channel| async {
                 StreamsClient::new(channel).restore_offsets(request.clone()).await
             });
-            let written =
-                written.await.map_err(|problem| interrupted(problem, restored, "offsets"))?;
+            let written = written.await.map_err(|error| interrupted(error, restored, "offsets"))?;
             restored += request.offsets.len().saturating_sub(written.skipped.len()) as u64;
             reasons.extend(written.skipped);
         }
@@ -65,15 +59,15 @@ impl Restore {
         }
         if restored == 0 {
             let reasons = Vec::from_iter(reasons).join("; ");
-            return Err(Problem::Refused(format!(
+            return Err(Error::Refused(format!(
                 "no offset of {name} fits the cluster: {reasons}. {advice}"
             )));
         }
         for reason in &reasons {
-            eprintln!("skipped: {reason}");
+            self.reporter.note(format!("skipped: {reason}"));
         }
         if !reasons.is_empty() {
-            eprintln!("{advice}");
+            self.reporter.note(advice);
         }
         Ok(counts(&backup, [("restored", restored), ("skipped", total - restored)]))
     }
@@ -81,9 +75,9 @@ impl Restore {
 
 /// The offsets of a group in the cluster, by topic and partition.
 async fn committed_offsets(
-    cluster: &Cluster,
+    cluster: &Client,
     group: &str,
-) -> Result<BTreeMap<(String, u32), i64>, Problem> {
+) -> Result<BTreeMap<(String, u32), i64>, Error> {
     let request = &pb::DescribeConsumerGroupRequest { consumer_group: group.to_owned() };
     let described = send(cluster, Kind::Read, |channel| async {
         StreamsClient::new(channel).describe_consumer_group(request.clone()).await
@@ -97,7 +91,7 @@ async fn committed_offsets(
 }
 
 /// The offsets of a group in the backup. There is at least one.
-fn read_offsets(backup: &Backup, group: &str) -> Result<Vec<pb::SavedOffset>, Problem> {
+fn read_offsets(backup: &Backup, group: &str) -> Result<Vec<pb::SavedOffset>, Error> {
     let no_offsets = || lacks(backup, format!("no offsets of the consumer group {group}"));
     let service = backup.manifest().service(STREAMS.name).ok_or_else(no_offsets)?;
     let copy = LocalCopy::of(backup, &service.part, |_| true)?;

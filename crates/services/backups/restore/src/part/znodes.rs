@@ -1,16 +1,14 @@
-//! `synod backup restore --znodes`.
+//! Restores a subtree of znodes.
 
-use super::Restore;
-use super::part::{LocalCopy, Pages, batches, counts, interrupted, lacks, send, unreadable};
-use crate::import::zookeeper::{CONFIGURATION, request_bytes};
+use super::{
+    Counts, LocalCopy, Pages, PartRestore, batches, counts, interrupted, lacks, unreadable,
+};
+use crate::calls::send;
+use crate::{Error, Reporter};
 use bytes::Bytes;
 use synod_api::synod::tree::v1::{self as pb, tree_client::TreeClient};
 use synod_backup::{Backup, BackupDirectory};
-use synod_cli::Global;
-use synod_cli::connection::Cluster;
-use synod_cli::output::Report;
-use synod_cli::problem::Problem;
-use synod_client::Kind;
+use synod_client::{Client, Kind};
 use synod_mvcc::{KeyRange, Range, Reader, SnapshotState, TREE_PREFIX, znode_path};
 use synod_znodes::{AclEntry, Kind as Lifetime, Znode, path};
 
@@ -20,36 +18,49 @@ const ZNODE_RECORD: u8 = 0x60;
 /// The bytes that follow a whole key in the records of its versions.
 const END_OF_KEY: [u8; 2] = [0, 0];
 
+/// A znode that every tree has, and that belongs to its own cluster.
+pub const CONFIGURATION_ZNODE: &str = "/zookeeper/config";
+
+/// How much a znode adds to a request at most.
+#[must_use]
+pub fn znode_request_bytes(znode: &pb::Znode) -> usize {
+    let data = znode.data.as_ref().map_or(0, Bytes::len);
+    let acl: usize = znode.acl.iter().map(|entry| entry.scheme.len() + entry.id.len() + 12).sum();
+    znode.path.len() + data + acl + 100
+}
+
 /// Parses the path of a znode.
-pub(super) fn parse_path(text: &str) -> Result<String, String> {
+///
+/// # Errors
+/// How to write one.
+pub fn parse_znode_path(text: &str) -> Result<String, String> {
     match path::check(text.as_bytes()) {
         Ok(path) => Ok(path.to_owned()),
         Err(_) => Err("a path begins with a slash, and has no empty part, `.`, `..` or control character: write it like /app/config".to_owned()),
     }
 }
 
-impl Restore {
+impl PartRestore<'_> {
     /// Puts a subtree of a backup into the running cluster.
-    pub(super) async fn restore_znodes(
-        &self,
-        root: &str,
-        global: &Global,
-    ) -> Result<Report, Problem> {
-        let new_root = parse_path(self.new_name.as_deref().unwrap_or(root))
-            .map_err(|why| Problem::Usage(format!("--as: {why}")))?;
-        let cluster = Cluster::new(global)?;
-        let backup = self.choose(Some(&cluster), BackupDirectory::newest_cluster).await?;
+    ///
+    /// # Errors
+    /// The backup lacks its root, or the cluster refuses.
+    pub async fn restore_znodes(&self, root: &str, new_root: &str) -> Result<Counts, Error> {
+        let new_root =
+            parse_znode_path(new_root).map_err(|why| Error::Invalid(format!("--as: {why}")))?;
+        let cluster = self.cluster;
+        let backup = self.choose(BackupDirectory::newest_cluster).await?;
         let copy = copy_subtree(&backup, root)?;
         let state = copy.state.reader();
         let saved_root = state.znode(root).map_err(unreadable)?;
         let saved_root = saved_root.ok_or_else(|| lacks(&backup, format!("no znode {root}")))?;
         if saved_root.kind == Lifetime::Ephemeral {
-            return Err(Problem::Refused(format!(
+            return Err(Error::Refused(format!(
                 "{root} was ephemeral, and must not outlive its session: its client creates it again"
             )));
         }
-        for batch in batches(new_ancestors(&state, root, &new_root)?, request_bytes) {
-            write(&cluster, batch, false).await?;
+        for batch in batches(new_ancestors(&state, root, &new_root)?, znode_request_bytes) {
+            write(cluster, batch, false).await?;
         }
 
         let mut tally = Tally::default();
@@ -62,7 +73,7 @@ impl Restore {
                 let Some(new_path) = moved(path, root, &new_root) else { continue };
                 let record = record_of(&state, path)?;
                 match record.kind {
-                    _ if new_path == CONFIGURATION => continue,
+                    _ if new_path == CONFIGURATION_ZNODE => continue,
                     Lifetime::Ephemeral => {
                         tally.ephemeral += 1;
                         continue;
@@ -72,16 +83,16 @@ impl Restore {
                 }
                 znodes.push(message(new_path, &record, found.value));
             }
-            for batch in batches(znodes, request_bytes) {
+            for batch in batches(znodes, znode_request_bytes) {
                 let count = batch.len() as u64;
-                let existing = write(&cluster, batch, self.overwrite).await;
+                let existing = write(cluster, batch, self.overwrites).await;
                 let existing =
-                    existing.map_err(|problem| interrupted(problem, tally.restored, "znodes"))?;
+                    existing.map_err(|error| interrupted(error, tally.restored, "znodes"))?;
                 tally.existing += existing;
                 tally.restored += count.saturating_sub(existing);
             }
         }
-        tally.explain(self.overwrite);
+        tally.explain(self.overwrites, self.reporter);
         let skipped = tally.existing + tally.ephemeral;
         Ok(counts(&backup, [("restored", tally.restored), ("skipped", skipped)]))
     }
@@ -98,30 +109,26 @@ struct Tally {
 }
 
 impl Tally {
-    fn explain(&self, overwrites: bool) {
+    fn explain(&self, overwrites: bool, reporter: Reporter) {
         let Self { existing, ephemeral, expiring, .. } = *self;
         if existing > 0 && overwrites {
-            eprintln!(
-                "{existing} znodes were skipped because live sessions have ephemeral ones at their paths"
-            );
+            reporter.note(format!("{existing} znodes were skipped because live sessions have ephemeral ones at their paths"));
         } else if existing > 0 {
-            eprintln!(
-                "{existing} znodes were skipped because they exist, whatever their data: --overwrite replaces them"
-            );
+            reporter.note(format!("{existing} znodes were skipped because they exist, whatever their data: --overwrite replaces them"));
         }
         if ephemeral > 0 {
-            eprintln!("{ephemeral} ephemeral znodes are left out: their clients create them again");
+            reporter.note(format!(
+                "{ephemeral} ephemeral znodes are left out: their clients create them again"
+            ));
         }
         if expiring > 0 {
-            eprintln!(
-                "{expiring} znodes were containers or had a time to live: those that were absent are now ordinary znodes"
-            );
+            reporter.note(format!("{expiring} znodes were containers or had a time to live: those that were absent are now ordinary znodes"));
         }
     }
 }
 
 /// Copies the records of all znodes, and the data of the subtree and of its ancestors.
-fn copy_subtree(backup: &Backup, root: &str) -> Result<LocalCopy, Problem> {
+fn copy_subtree(backup: &Backup, root: &str) -> Result<LocalCopy, Error> {
     let mut wanted = vec![vec![ZNODE_RECORD], SnapshotState::versions_below(&key_of(root))];
     for ancestor in ancestors(root) {
         let mut versions = SnapshotState::versions_below(&key_of(ancestor));
@@ -135,7 +142,7 @@ fn copy_subtree(backup: &Backup, root: &str) -> Result<LocalCopy, Problem> {
 /// The znodes above the restored subtree, in case they are absent.
 ///
 /// Those that the subtree had in the backup are as they were. Others are empty, and have the ACL of its saved parent.
-fn new_ancestors(state: &Reader, root: &str, new_root: &str) -> Result<Vec<pb::Znode>, Problem> {
+fn new_ancestors(state: &Reader, root: &str, new_root: &str) -> Result<Vec<pb::Znode>, Error> {
     let saved_ancestors = ancestors(root);
     let parent = record_of(state, path::parent(root).unwrap_or(root))?;
     let empty = Znode {
@@ -177,12 +184,12 @@ fn key_of(path: &str) -> Bytes {
     [TREE_PREFIX, path.as_bytes()].concat().into()
 }
 
-fn record_of(state: &Reader, path: &str) -> Result<Znode, Problem> {
+fn record_of(state: &Reader, path: &str) -> Result<Znode, Error> {
     let record = state.znode(path).map_err(unreadable)?;
     record.ok_or_else(|| unreadable(format!("the znode {path} has no record")))
 }
 
-fn data_of(state: &Reader, path: &str) -> Result<Bytes, Problem> {
+fn data_of(state: &Reader, path: &str) -> Result<Bytes, Error> {
     let mut found =
         state.range_stale(&Range::of(KeyRange::single(key_of(path)))).map_err(unreadable)?;
     Ok(found.keys.pop().map(|stored| stored.value).unwrap_or_default())
@@ -208,7 +215,7 @@ fn message(path: String, record: &Znode, data: Bytes) -> pb::Znode {
 }
 
 /// Returns the number of existing znodes that have kept their data and ACLs.
-async fn write(cluster: &Cluster, znodes: Vec<pb::Znode>, overwrite: bool) -> Result<u64, Problem> {
+async fn write(cluster: &Client, znodes: Vec<pb::Znode>, overwrite: bool) -> Result<u64, Error> {
     let request = &pb::RestoreZnodesRequest { znodes, overwrite };
     let written = send(cluster, Kind::Repeatable, |channel| async {
         TreeClient::new(channel).restore_znodes(request.clone()).await
