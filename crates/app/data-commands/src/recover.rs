@@ -1,27 +1,30 @@
 //! `synod recover`: continues a cluster or a key space that has lost its majority, from a surviving member.
 
+use crate::owner::KeepOwner;
 use clap::Args;
 use std::fmt::Write as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use synod_catalog::Service;
 use synod_cli::exit::fail;
+use synod_cli::text::time;
+use synod_consensus::GroupId;
 use synod_kafka_rules::STREAMS;
 use synod_kafka_rules::groups::skip_committed_offsets;
 use synod_node::recovery::{
-    AcceptedLoss, FitDataGroup, StoppedMember, Survivor, continue_alone, continue_key_space,
-    continue_messages, survey,
+    AcceptedLoss, FitDataGroup, GroupPosition, OtherSurvivor, StoppedMember, Survivor,
+    continue_alone, continue_key_space, continue_messages, survey,
 };
 use synod_node::{StartError, StartErrorCause};
 use synod_server::exit;
 
 /// Notes for the help of `synod recover`.
 pub const HELP: &str = "\
-Stop the member's node first. Without --confirm, the command only shows what the member has. Run it
-on every survivor, and continue from the one with the highest LAST TERM, then the highest LAST
-INDEX, in the groups whose data matters most. Writes that only lost members had are gone,
-which can cut a commit over several key spaces or files in half. As after a restore, the recovered
-groups skip revisions and compact their history, so no revision is used twice.
+Let the survivors run together for ten seconds, so that they learn what each has. Then stop them.
+Without --confirm, the command changes nothing: it compares the survivors, and says from which one
+to continue. Writes that only lost members had are gone, which can cut a commit over several key
+spaces or files in half. As after a restore, the recovered groups skip revisions and compact their
+history, so no revision is used twice.
 
 With --confirm, the member becomes the only one of a new cluster, and keeps all its entries. Start
 its node, and add new members with `synod member add`. In the data directories of the other old
@@ -58,12 +61,22 @@ pub struct RecoverFlags {
 
     /// Recover only the partitions and shards of which this member has the last replica; the rest of the cluster keeps running
     #[arg(long, visible_alias = "items", requires = "confirm")]
-    #[arg(conflicts_with_all = ["keyspace", "drop_keyspaces", "drop_files", "drop_sagas", "drop_messages", "drop_items"])]
+    #[arg(conflicts_with_all = ["keyspace", "drop_writes_of", "drop_keyspaces", "drop_files", "drop_sagas", "drop_messages", "drop_items"])]
     messages: bool,
 
     /// Recover the cluster, or the key space, from this member
     #[arg(long)]
     confirm: bool,
+
+    /// Accept the loss of the newer writes that these other survivors have
+    #[arg(
+        long,
+        value_name = "NAMES",
+        value_delimiter = ',',
+        requires = "confirm",
+        conflicts_with = "keyspace"
+    )]
+    drop_writes_of: Vec<String>,
 
     /// Accept the loss of these key spaces, of which this member has no replica
     #[arg(
@@ -94,6 +107,7 @@ pub struct RecoverFlags {
 
 /// Runs `synod recover`, and returns its exit code.
 pub fn run(flags: &RecoverFlags, services: &[&'static Service]) -> ExitCode {
+    let _owner = KeepOwner(&flags.data_dir);
     let outcome = recover(flags, services)
         .map_err(|cause| StartError { data_directory: flags.data_dir.clone(), cause });
     match outcome {
@@ -130,10 +144,11 @@ fn recover(flags: &RecoverFlags, services: &[&'static Service]) -> Result<String
     if flags.confirm {
         let key_spaces = flags.drop_keyspaces.clone();
         let services = services.iter().copied().filter(|it| flags.accepts_loss(it)).collect();
-        let cluster = continue_alone(&config, &AcceptedLoss { key_spaces, services })?;
+        let writes_of = flags.drop_writes_of.clone();
+        let cluster = continue_alone(&config, &AcceptedLoss { key_spaces, services, writes_of })?;
         return Ok(format!(
             "{} is the only member of the new cluster {cluster}: start its node, then add members with \
-             `synod member add`. Keep chunks/ in the data directories of other survivors, and \
+             `synod member add`, or in a cluster of `synod init` with `synod member invite`. Keep chunks/ in the data directories of other survivors, and \
              name their further disks in --files-disks\n",
             config.name
         ));
@@ -159,9 +174,7 @@ fn describe(name: &str, survivor: &Survivor) -> String {
     for group in &survivor.groups {
         let (id, term) = (group.group.0, group.term);
         let (last, committed) = (group.last.0, group.committed.0);
-        let labelled = survivor.labelled_groups.iter().find(|it| it.id == group.group);
-        let service = labelled.map(|it| format!("({})", it.label.short()));
-        let key_space = group.key_space.clone().or(service).unwrap_or_default();
+        let key_space = contents(survivor, group).unwrap_or_default();
         let line = format!("{id:<5}  {term:<9}  {last:<10}  {committed:<21}  {key_space}");
         let _ = writeln!(text, "{}", line.trim_end());
     }
@@ -178,13 +191,52 @@ fn describe(name: &str, survivor: &Survivor) -> String {
         let state = if other.answers { "answers" } else { "does not answer" };
         let _ = writeln!(text, "{} {state}", other.name);
     }
-    text.push_str(if survivor.has_majority() {
-        "\nThe members that answer are a majority: start this one as usual. Nothing was changed.\n"
-    } else {
-        "\nNothing was changed. Compare all survivors; to continue from this one, repeat the command with \
-         --confirm.\n"
-    });
+    for other in &survivor.other_survivors {
+        let _ = writeln!(text, "{}", comparison(name, survivor, other));
+    }
+    let _ = writeln!(text, "\n{} Nothing was changed.", advice(survivor));
     text
+}
+
+/// The name of a group's key space, or that of its service in parentheses.
+fn contents(survivor: &Survivor, group: &GroupPosition) -> Option<String> {
+    let labelled = survivor.labelled_groups.iter().find(|labelled| labelled.id == group.group);
+    let service = labelled.map(|labelled| format!("({})", labelled.label.short()));
+    group.key_space.clone().or(service)
+}
+
+fn comparison(name: &str, survivor: &Survivor, other: &OtherSurvivor) -> String {
+    let described = |group: &GroupPosition| match (contents(survivor, group), group.group) {
+        (Some(contents), id) => format!("{} {contents}", id.0),
+        (None, GroupId::META) => "0 (members and users)".to_owned(),
+        (None, GroupId::DEFAULT) => "1 (keys)".to_owned(),
+        (None, id) => id.0.to_string(),
+    };
+    let behind: Vec<String> = survivor.groups_behind(other).into_iter().map(described).collect();
+    let result = match behind.is_empty() {
+        true => format!("it had no newer writes than {name}"),
+        false => format!("it had newer writes than {name} in group {}", behind.join(", ")),
+    };
+    format!("{} had survived at {}: {result}", other.name, time(other.time_ms))
+}
+
+fn advice(survivor: &Survivor) -> String {
+    if survivor.has_majority() {
+        return "The members that answer are a majority: start this one as usual.".to_owned();
+    }
+    if let Some(better) = survivor.better_survivor() {
+        return format!(
+            "Continue from {}, which lacks less than this member: run this command there.",
+            better.name
+        );
+    }
+    if survivor.other_survivors.is_empty() {
+        return "This member has heard of no other survivor. If there is none, repeat the command with --confirm. Otherwise let \
+                the survivors run together for ten seconds, stop them, and ask again. If they cannot meet, or the upgrade to \
+                this release was unfinished, continue from the one with the highest last term, and then the highest last index."
+            .to_owned();
+    }
+    "Continue from this member, because no other survivor lacks less: repeat the command with --confirm.".to_owned()
 }
 
 #[cfg(test)]

@@ -15,10 +15,11 @@ use crate::{
 };
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use synod_auth::{Caller, Denied, HashCost, Scram, ScramHash, Settings, TokenKey};
 use synod_consensus::GroupId;
@@ -330,7 +331,7 @@ impl AccessControl {
 
     /// Decides on the access to a team's key space as its own port does.
     pub(crate) fn of_key_space(&self, name: &str, group: GroupId, port: SharedBackend) -> Self {
-        let mut known = self.0.key_spaces.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.0.key_spaces.lock();
         if known.len() >= KEY_SPACES_KNOWN_MAX {
             known.clear();
         }

@@ -1,9 +1,10 @@
 //! A node's copy of the users, roles and rights, which its threads share.
 
 use bytes::Bytes;
+use parking_lot::{RwLock, RwLockReadGuard};
 use std::fmt;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 use synod_auth::Accounts;
 use synod_codec::DecodeError;
 use synod_mvcc::RightsCheck;
@@ -43,13 +44,12 @@ impl fmt::Debug for SharedAccounts {
 impl SharedAccounts {
     /// The accounts. Hold the guard briefly.
     pub fn read(&self) -> RwLockReadGuard<'_, Accounts> {
-        // A writer that panicked has ended the node.
-        self.0.accounts.read().unwrap_or_else(PoisonError::into_inner)
+        self.0.accounts.read()
     }
 
     /// Replaces the accounts by those that group 0 has.
     pub fn replace(&self, accounts: Accounts) {
-        let mut own = self.0.accounts.write().unwrap_or_else(PoisonError::into_inner);
+        let mut own = self.0.accounts.write();
         *own = accounts;
         self.publish(&own);
     }
@@ -62,7 +62,7 @@ impl SharedAccounts {
         &self,
         writes: impl IntoIterator<Item = (Bytes, Option<Bytes>)>,
     ) -> Result<(), DecodeError> {
-        let mut own = self.0.accounts.write().unwrap_or_else(PoisonError::into_inner);
+        let mut own = self.0.accounts.write();
         for (key, value) in writes {
             own.apply(&key, value)?;
         }

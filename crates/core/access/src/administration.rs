@@ -2,9 +2,9 @@
 
 use crate::{
     BackupRecord, BroadcastMessage, CallFuture, ClusterEvent, ClusterVersions, ComparedSlice,
-    Context, Failure, GroupRoute, KeySpace, KeySpaceChange, KeySpaceExport, KeySpaceRestore,
-    LocalGroup, MemberChange, NodeView, Overview, PinnedCluster, PlacementPlan, Route, TimeChange,
-    TimeRefusal, Transactions,
+    Context, Failure, GroupRoute, KeySpace, KeySpaceChange, KeySpaceRestore, LocalGroup,
+    MemberChange, NodeView, Overview, PinnedCluster, PlacementPlan, Route, TimeChange, TimeRefusal,
+    Transactions,
 };
 use bytes::Bytes;
 use std::time::Duration;
@@ -33,10 +33,6 @@ pub trait Administration: Send + Sync + 'static {
     /// The key spaces that teams have for themselves, as this node knows them, with what the members report of their
     /// replicas.
     fn key_spaces(&self) -> CallFuture<Vec<KeySpace>>;
-
-    /// Exports a team's key space, wherever it is stored. Fails with [`crate::Refused::KeySpaces`] in addition to what any
-    /// request may meet.
-    fn export_key_space(&self, name: String) -> CallFuture<KeySpaceExport>;
 
     /// Pins the states for a backup of the cluster, during a short pause of the commits over several groups. Needs cluster
     /// version 3. Leaves out the services with the `skipped` names.

@@ -1,10 +1,11 @@
 //! Alarms, which make a key space refuse its clients' writes.
 
 use crate::Refused;
+use parking_lot::RwLock;
 use std::collections::BTreeSet;
 use std::fmt;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
 use synod_mvcc::{Command, Part, Txn, TxnOperation};
 
 /// How many alarms can be raised in one key space: more than both kinds for each of 7 voters and 32 learners.
@@ -83,12 +84,12 @@ impl SharedAlarms {
     /// The alarms.
     #[must_use]
     pub fn raised(&self) -> BTreeSet<Alarm> {
-        self.0.raised.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.raised.read().clone()
     }
 
     /// Replaces the alarms by those that group 0 has.
     pub fn replace(&self, alarms: BTreeSet<Alarm>) {
-        let mut raised = self.0.raised.write().unwrap_or_else(PoisonError::into_inner);
+        let mut raised = self.0.raised.write();
         self.0.is_any_raised.store(!alarms.is_empty(), Ordering::Release);
         *raised = alarms;
     }

@@ -59,8 +59,32 @@ impl Availability {
 
     /// Waits until [`Availability::is_unable`].
     pub async fn until_unable(&self) {
-        // `self` has the sender.
-        _ = self.inability.subscribe().wait_for(Option::is_some).await;
+        self.until(|inability| inability.is_some()).await;
+    }
+
+    /// Whether its inability is [`Inability::DiskStalled`].
+    #[must_use]
+    pub fn is_disk_stalled(&self) -> bool {
+        self.inability() == Some(Inability::DiskStalled)
+    }
+
+    /// Completes once [`Availability::is_disk_stalled`].
+    pub fn until_disk_stalls(&self) -> impl Future<Output = ()> + Send + use<> {
+        self.until(|inability| inability == Some(Inability::DiskStalled))
+    }
+
+    /// Completes at once, unless [`Availability::is_disk_stalled`].
+    pub fn until_disk_works(&self) -> impl Future<Output = ()> + Send + use<> {
+        self.until(|inability| inability != Some(Inability::DiskStalled))
+    }
+
+    fn until(
+        &self,
+        holds: fn(Option<Inability>) -> bool,
+    ) -> impl Future<Output = ()> + Send + use<> {
+        let sender = self.inability.clone();
+        // It cannot fail while it has a sender.
+        async move { _ = sender.subscribe().wait_for(|inability| holds(*inability)).await }
     }
 
     /// Whether a group goes on without this node's replica, because its disk is full or hangs, or its data differs. That replica

@@ -38,17 +38,6 @@ pub struct BackupSource {
 /// The encoded chunks of one state, in order. They end early after an error; the last chunk says that it is the last.
 pub type StateChunks = mpsc::Receiver<Result<Bytes, Failure>>;
 
-/// The whole of a team's key space, with every write that was acknowledged before it was asked for.
-#[derive(Debug)]
-pub struct KeySpaceExport {
-    /// Its name, port and quota.
-    pub settings: KeySpaceSettings,
-    /// Its users and roles.
-    pub accounts: Accounts,
-    /// Its state.
-    pub chunks: StateChunks,
-}
-
 /// The state of a key space that a replica keeps until it is read or dropped.
 pub trait PinnedState: std::fmt::Debug + Send + Sync {
     /// The last entry that it contains.

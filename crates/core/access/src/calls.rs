@@ -21,11 +21,6 @@ pub use caller::{CallError, Calls};
 pub use framing::{CALL_BYTES_MAX, Framing, Plain};
 
 use std::pin::Pin;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// A future behind a pointer.
 pub type Boxed<T> = Pin<Box<dyn Future<Output = T> + Send>>;
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}

@@ -4,8 +4,8 @@
 //! The token of such a login is valid on this member only, and only for calls that [ask for it](crate::Access::for_diagnosis). For
 //! all others it is an invalid one, so it gives no access to data.
 
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::VecDeque;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use synod_auth::{Caller, LoginKey};
 use tokio::time::Instant;
@@ -58,7 +58,7 @@ impl DiagnosisLogins {
     }
 
     fn logins(&self) -> MutexGuard<'_, VecDeque<Login>> {
-        self.logins.lock().unwrap_or_else(PoisonError::into_inner)
+        self.logins.lock()
     }
 }
 

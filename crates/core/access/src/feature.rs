@@ -33,6 +33,14 @@ pub enum Feature {
     ScopedStreams,
     /// Offsets in commits that name the incarnation of their topic.
     OffsetTopicId,
+    /// Stored views in PostgreSQL's dialect, their renames, and changes of several definitions at once.
+    PostgresViews,
+    /// A `COPY` that replaces its output.
+    ReplacedOutput,
+    /// Backups without the contents of some buckets and topics.
+    SkippedInBackups,
+    /// The question where a member's logs end, by which survivors are compared.
+    LogEnds,
 }
 
 impl Feature {
@@ -51,7 +59,11 @@ impl Feature {
             | Self::SharedBytes
             | Self::FeedChannel
             | Self::ScopedStreams
-            | Self::OffsetTopicId => after_the_minimum::<6>(),
+            | Self::OffsetTopicId
+            | Self::PostgresViews
+            | Self::ReplacedOutput
+            | Self::SkippedInBackups
+            | Self::LogEnds => after_the_minimum::<6>(),
         }
     }
 }

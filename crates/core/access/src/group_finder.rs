@@ -1,7 +1,8 @@
 //! Finds the groups of a service.
 
 use crate::{Access, AccessControl, Context, Failure, Refused};
-use std::sync::{Arc, Mutex, PoisonError};
+use parking_lot::Mutex;
+use std::sync::Arc;
 use synod_catalog::{Service, ServiceGroups};
 use synod_consensus::GroupId;
 use synod_mvcc::Revision;
@@ -29,7 +30,7 @@ impl GroupFinder {
     /// The groups as far as this node knows.
     pub fn known(&self) -> Result<Arc<ServiceGroups>, Failure> {
         let meta = self.meta.reader_now()?;
-        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.last.lock();
         if last.0 < meta.revision() {
             let groups = self.service.running_groups(&meta);
             let groups = groups.map_err(|error| Failure::Fatal(error.to_string()))?;

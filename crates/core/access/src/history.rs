@@ -1,7 +1,8 @@
 //! Lets compaction wait for the services that have yet to read a group's history.
 
 use crate::{CallFuture, Failure};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use parking_lot::Mutex;
+use std::sync::{Arc, Weak};
 use synod_consensus::GroupId;
 use synod_mvcc::Revision;
 
@@ -24,13 +25,13 @@ pub struct SharedHistoryReader(Arc<Mutex<Vec<Weak<dyn HistoryReader>>>>);
 impl SharedHistoryReader {
     /// A node does this before it serves clients.
     pub fn install(&self, reader: Weak<dyn HistoryReader>) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).push(reader);
+        self.0.lock().push(reader);
     }
 
     /// The lowest [`HistoryReader::wanted_after`].
     #[must_use]
     pub fn wanted_after(&self, group: GroupId) -> Option<Revision> {
-        let readers = self.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let readers = self.0.lock().clone();
         readers.iter().filter_map(|reader| reader.upgrade()?.wanted_after(group)).min()
     }
 
@@ -39,7 +40,7 @@ impl SharedHistoryReader {
     /// # Errors
     /// The history is still needed.
     pub async fn release(&self, group: GroupId, revision: Revision) -> Result<(), Failure> {
-        let readers = self.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let readers = self.0.lock().clone();
         for reader in readers {
             reader
                 .upgrade()

@@ -73,8 +73,8 @@ pub use alarms::{
 pub use audit::{Audit, AuditEvent, AuditEvents, AuditLine, AuditResult, Audited, AuditedRequest};
 pub use availability::{Availability, Inability};
 pub use backups::{
-    BackupSource, KeySpaceExport, KeySpaceRestore, PinnedCluster, PinnedKeySpace, PinnedService,
-    PinnedState, StateChunks, chunks_of,
+    BackupSource, KeySpaceRestore, PinnedCluster, PinnedKeySpace, PinnedService, PinnedState,
+    StateChunks, chunks_of,
 };
 pub use broadcasts::{BROADCAST_BYTES_MAX, BroadcastMessage, BroadcastRefusal, Route};
 pub use calls::{

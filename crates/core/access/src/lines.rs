@@ -1,8 +1,9 @@
 //! Waiting lines by key: one caller of each key at a time, and a limit on those who wait.
 
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::HashMap;
 use std::hash::Hash;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 /// The lines. One exists only while somebody is in it.
@@ -46,7 +47,7 @@ impl<K: Eq + Hash + Clone> Lines<K> {
 
 impl<K> Lines<K> {
     fn lock(&self) -> MutexGuard<'_, HashMap<K, Arc<Semaphore>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

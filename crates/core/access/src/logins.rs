@@ -8,9 +8,10 @@ use crate::limits::{
     ADDRESS_LOGINS_WAITING_MAX, GUESS_INTERVAL, HASHES_AT_ONCE, LOGINS_WAITING_MAX,
 };
 use crate::lines::{Crowded, Lines};
+use parking_lot::Mutex;
 use std::fmt;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use synod_auth::{
     Known, KnownLogins, LoginKey, NAME_BYTES_MAX, PASSWORD_BYTES_MAX, Password, User,
 };
@@ -59,7 +60,7 @@ impl Logins {
         }
         let digest = self.key.digest(name, password);
         let since = user.map_or(0, |user| user.since);
-        let known = || lock(&self.known).get(name, &digest, since);
+        let known = || self.known.lock().get(name, &digest, since);
         match known() {
             Some(Known::Right) => return Ok(true),
             Some(Known::Wrong) => {
@@ -85,7 +86,7 @@ impl Logins {
                 self.hash(stored, password.to_owned()).await
             }
         };
-        lock(&self.known).remember(name, digest, since, right);
+        self.known.lock().remember(name, digest, since, right);
         if !right {
             // With or without a hash, the answer takes as long.
             sleep_until(began + GUESS_INTERVAL).await;
@@ -117,10 +118,6 @@ impl Logins {
         });
         hashing.await.expect("hashing does not panic")
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

@@ -8,13 +8,14 @@ mod transactions;
 use crate::access::denied;
 use crate::{
     Administration, AlarmChange, Backend, BackupSource, BroadcastMessage, CallFuture, ClusterEvent,
-    ClusterVersions, Context, Environment, Failure, Identity, KeySpaceChange, KeySpaceExport,
-    KeySpaceRestore, Leadership, Member, MemberChange, MemberRefusal, MemberVersion, NodeMetrics,
-    NodeView, PlacementPlan, Refused, Route, SharedAccounts, SharedAlarms, Status, draw,
+    ClusterVersions, Context, Environment, Failure, Identity, KeySpaceChange, KeySpaceRestore,
+    Leadership, Member, MemberChange, MemberRefusal, MemberVersion, NodeMetrics, NodeView,
+    PlacementPlan, Refused, Route, SharedAccounts, SharedAlarms, Status, draw,
 };
+use parking_lot::{Mutex, MutexGuard};
 use std::future::ready;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use synod_auth::{Caller, Change};
 use synod_consensus::{Ballot, Entry, EntryKind, GroupId, Instant, Origin, StoreId};
@@ -148,8 +149,7 @@ impl MemoryBackend {
 
 impl Shared {
     fn lock(&self) -> MutexGuard<'_, State> {
-        // A test that panicked while it held the lock has failed already; the others may go on.
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     fn now(&self) -> Instant {
@@ -457,10 +457,6 @@ impl Administration for MemoryBackend {
     }
 
     fn key_spaces(&self) -> CallFuture<Vec<crate::KeySpace>> {
-        answer(Err(NO_CLUSTER))
-    }
-
-    fn export_key_space(&self, _name: String) -> CallFuture<KeySpaceExport> {
         answer(Err(NO_CLUSTER))
     }
 

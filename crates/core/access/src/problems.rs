@@ -1,8 +1,9 @@
 //! Problems that a part of a node finds by itself. Each is a line in the log, and a finding of `synod cluster health`.
 
 use crate::FindingKind;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use synod_consensus::{GroupId, StoreId};
 use tokio::time::Instant;
@@ -104,7 +105,7 @@ impl MemberProblems {
 
     /// The problems that have not ended.
     fn lock(&self) -> MutexGuard<'_, Raised> {
-        let mut raised = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut raised = self.0.lock();
         raised.retain(|_, (_, end)| end.is_none_or(|end| Instant::now() < end));
         raised
     }

@@ -2,9 +2,10 @@
 
 use crate::jwt::{Claims, JwtKey};
 use crate::limits::{TOKENS_KNOWN_MAX, UNSEEN_TOKEN_MAX};
+use parking_lot::RwLock;
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 use synod_auth::{Settings, Token, TokenKey};
 
@@ -96,7 +97,7 @@ impl Tokens {
         settings: &Settings,
         now: u64,
     ) -> Option<(Arc<str>, u64)> {
-        let known = self.known.read().unwrap_or_else(PoisonError::into_inner);
+        let known = self.known.read();
         let is_same = known.secret == settings.token_secret;
         let session = known.recent.get(text).or_else(|| known.older.get(text)).cloned();
         drop(known);
@@ -148,7 +149,7 @@ impl Tokens {
 
     fn remember(&self, text: &str, session: Session, settings: &Settings) -> Arc<Session> {
         let session = Arc::new(session);
-        let mut known = self.known.write().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.known.write();
         if known.secret != settings.token_secret {
             *known = Known { secret: settings.token_secret, ..Known::default() };
         }

@@ -29,11 +29,11 @@ pub use ledger::KEPT_SECONDS;
 pub use report::{Accounts, Holding, Period, Row};
 pub use throttle::{Throttle, Throttled, UserConnection, WAIT_MAX};
 
-use crate::metrics::lock;
 use ledger::Ledger;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use synod_metrics::Text;
 use throttle::Throttles;
@@ -103,7 +103,7 @@ impl Accounting {
 
     pub(crate) fn add_at(&self, now: Instant, entry: Entry, took: Duration) {
         let second = now.saturating_duration_since(self.node.started).as_secs();
-        lock(&self.node.ledger).add(second, &self.key_space, entry, took);
+        self.node.ledger.lock().add(second, &self.key_space, entry, took);
     }
 
     /// Begins to count a resource of a client, at zero.
@@ -130,22 +130,22 @@ impl Accounting {
     #[must_use]
     pub fn accounts(&self, seconds: u64) -> Accounts {
         let now = self.node.started.elapsed();
-        let steps = lock(&self.node.ledger).steps(now.as_secs());
-        let held = lock(&self.node.held).clone();
+        let steps = self.node.ledger.lock().steps(now.as_secs());
+        let held = self.node.held.lock().clone();
         report::of(&steps, now, seconds, &held)
     }
 
     pub(crate) fn write_metrics(&self, text: &mut Text) {
         let name = "synod_client_errors_total";
         text.family(name, "counter", "Requests that were refused because of their client.");
-        let errors = lock(&self.node.ledger).errors.clone();
+        let errors = self.node.ledger.lock().errors.clone();
         for (protocol, counts) in errors {
             for (kind, count) in ledger::ERROR_KINDS.into_iter().zip(counts) {
                 text.sample(name, &[("kind", kind), ("protocol", protocol)], count);
             }
         }
         self.node.throttles.write_metrics(text);
-        let held = lock(&self.node.held);
+        let held = self.node.held.lock();
         let connections = held.iter().filter(|(it, _)| it.0 == Resource::Connections);
         let most = connections.map(|(_, count)| *count).max().unwrap_or(0);
         let help = "The most open connections of one address to one protocol.";
@@ -165,7 +165,7 @@ impl Held {
         if count == self.count {
             return;
         }
-        let mut held = lock(&self.node.held);
+        let mut held = self.node.held.lock();
         let total = held.entry(self.holder).or_default();
         *total = *total + count - self.count;
         if *total == 0 {

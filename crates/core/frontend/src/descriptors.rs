@@ -5,12 +5,12 @@
 //! `n` means that at least `n` files are open, whatever opened them.
 
 use crate::limits::{DESCRIPTORS_WARNING_INTERVAL, PAGE_DESCRIPTORS};
+use parking_lot::{Mutex, MutexGuard};
 use std::fs::File;
 use std::io;
 use std::os::fd::{AsRawFd, RawFd};
 use std::pin::Pin;
 use std::sync::atomic::{AtomicI32, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 use tokio::net::TcpStream;
@@ -34,7 +34,7 @@ static LAST_WARNING: Mutex<Option<Instant>> = Mutex::new(None);
 /// Notes a refused connection for [`connection_shortage`], and warns now and then.
 pub(crate) fn note_refusal(cause: &str, remedy: &str) {
     *last_refusal() = Some((Instant::now(), cause.to_owned()));
-    let mut warned_at = LAST_WARNING.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut warned_at = LAST_WARNING.lock();
     if warned_at.is_none_or(|at| at.elapsed() > DESCRIPTORS_WARNING_INTERVAL) {
         *warned_at = Some(Instant::now());
         warn!("new connections are refused, because {cause}: close idle connections, or {remedy}");
@@ -62,7 +62,7 @@ fn is_shortage(error: &io::Error) -> bool {
 }
 
 fn last_refusal() -> MutexGuard<'static, Option<(Instant, String)>> {
-    LAST_REFUSAL.lock().unwrap_or_else(PoisonError::into_inner)
+    LAST_REFUSAL.lock()
 }
 
 /// The file descriptors that the clients of a port may use.

@@ -38,8 +38,8 @@ use count::RunningCall;
 use protocols::{ProtocolCounters, Protocols};
 use services::Services;
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use synod_api::synod::monitoring::v1::SlowRequest;
 use synod_metrics::Text;
@@ -182,11 +182,6 @@ fn add(counter: &AtomicU64, amount: u64) {
 
 fn read(counter: &AtomicU64) -> u64 {
     counter.load(Ordering::Relaxed)
-}
-
-pub(crate) fn lock<T>(counters: &Mutex<T>) -> MutexGuard<'_, T> {
-    // Counters are valid after every step.
-    counters.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 pub(crate) fn whole_microseconds(duration: Duration) -> u64 {

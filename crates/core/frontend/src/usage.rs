@@ -11,11 +11,12 @@ mod tally;
 
 pub use tally::{Counts, Subject};
 
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tally::Tally;
 
 /// A range read is large from this many keys on. Paginating clients, such as Kubernetes, ask for 500.
@@ -130,7 +131,7 @@ impl Usage {
         }
         // A key costs about as much as a kilobyte.
         let (subject, weight) = ((&*self.key_space, client, prefix), keys + (bytes >> 10));
-        for recorded in lock(&self.node.recordings).entries.values_mut() {
+        for recorded in self.node.recordings.lock().entries.values_mut() {
             let counts = recorded.large_reads.add(subject, weight);
             counts.requests += 1;
             counts.keys += keys;
@@ -141,7 +142,7 @@ impl Usage {
     /// Reports a write with a condition on `key`. Those that succeed count from the key's first failure on.
     pub fn conditional_write(&self, key: &[u8], has_succeeded: bool) {
         let subject = (&*self.key_space, "", key);
-        for Recorded { conflicts, .. } in lock(&self.node.recordings).entries.values_mut() {
+        for Recorded { conflicts, .. } in self.node.recordings.lock().entries.values_mut() {
             let counts = if has_succeeded {
                 conflicts.find(subject)
             } else {
@@ -157,7 +158,7 @@ impl Usage {
     /// Begins a recording. The caller limits their number.
     #[must_use]
     pub fn record(&self) -> Recording {
-        let mut recordings = lock(&self.node.recordings);
+        let mut recordings = self.node.recordings.lock();
         self.node.is_recorded.store(true, Ordering::Relaxed);
         Recording { node: Arc::clone(&self.node), number: recordings.add(Recorded::default()) }
     }
@@ -166,14 +167,14 @@ impl Usage {
     #[must_use]
     pub fn follow<B: Backlog>(&self, backlog: Arc<B>) -> Followed<B> {
         let entry = (Arc::clone(&self.key_space), Arc::clone(&backlog) as Arc<dyn Backlog>);
-        let number = lock(&self.node.backlogs).add(entry);
+        let number = self.node.backlogs.lock().add(entry);
         Followed { backlog, node: Arc::clone(&self.node), number }
     }
 
     /// The node's clients that are behind, each with its key space, by a number that a backlog keeps.
     #[must_use]
     pub fn lags(&self) -> BTreeMap<u64, (Arc<str>, Lag)> {
-        let backlogs = lock(&self.node.backlogs).entries.clone();
+        let backlogs = self.node.backlogs.lock().entries.clone();
         let lag = |(number, (key_space, backlog)): (_, (_, Arc<dyn Backlog>))| {
             let mut lag = backlog.lag()?;
             lag.prefix.truncate(KEY_BYTES_MAX);
@@ -187,19 +188,19 @@ impl Recording {
     /// The clients and prefixes with the most large reads so far.
     #[must_use]
     pub fn large_reads(&self) -> Vec<(Subject, Counts)> {
-        lock(&self.node.recordings).entries[&self.number].large_reads.entries()
+        self.node.recordings.lock().entries[&self.number].large_reads.entries()
     }
 
     /// The keys with the most failed conditions so far.
     #[must_use]
     pub fn conflicts(&self) -> Vec<(Subject, Counts)> {
-        lock(&self.node.recordings).entries[&self.number].conflicts.entries()
+        self.node.recordings.lock().entries[&self.number].conflicts.entries()
     }
 }
 
 impl Drop for Recording {
     fn drop(&mut self) {
-        let mut recordings = lock(&self.node.recordings);
+        let mut recordings = self.node.recordings.lock();
         recordings.entries.remove(&self.number);
         self.node.is_recorded.store(!recordings.entries.is_empty(), Ordering::Relaxed);
     }
@@ -207,7 +208,7 @@ impl Drop for Recording {
 
 impl<B> Drop for Followed<B> {
     fn drop(&mut self) {
-        lock(&self.node.backlogs).entries.remove(&self.number);
+        self.node.backlogs.lock().entries.remove(&self.number);
     }
 }
 
@@ -223,10 +224,6 @@ impl<T> Numbered<T> {
         self.entries.insert(self.last, entry);
         self.last
     }
-}
-
-fn lock<T>(state: &Mutex<T>) -> MutexGuard<'_, T> {
-    state.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

@@ -8,10 +8,10 @@
 //! follower that is asked (F), or on the third node (T). The last line is the client's answer.
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::net::TcpListener;
 use std::path::PathBuf;
-use std::sync::Mutex;
 use std::time::Instant;
 use synod_access::{Backend, Context};
 use synod_consensus::{GroupId, Protocol};
@@ -68,7 +68,7 @@ impl tracing::Subscriber for Listener {
         let now = Instant::now();
         let mut fields = Fields::default();
         event.record(&mut fields);
-        MARKS.lock().expect("no listener panics").push((now, fields.node, fields.place));
+        MARKS.lock().push((now, fields.node, fields.place));
     }
 
     fn enter(&self, _: &span::Id) {}
@@ -151,7 +151,7 @@ async fn measure(nodes: &[Node], title: &str, asked: usize, leader: usize, puts:
     for number in 0..puts {
         let key = Bytes::from(format!("key{}", number % 1_000));
         let command = Command::Put(Put { key, value: value.clone(), ..Put::default() });
-        MARKS.lock().expect("no listener panics").clear();
+        MARKS.lock().clear();
         let begun = Instant::now();
         handle.propose(&Context::new(GroupId::DEFAULT), &command).await.expect("it is applied");
         let ended = Instant::now();
@@ -159,7 +159,7 @@ async fn measure(nodes: &[Node], title: &str, asked: usize, leader: usize, puts:
         // The first time that a put passes a place counts; marks that come later belong to the
         // followers' catching up.
         let mut seen = BTreeMap::new();
-        for (at, node, place) in MARKS.lock().expect("no listener panics").drain(..) {
+        for (at, node, place) in MARKS.lock().drain(..) {
             if at >= begun {
                 seen.entry((letter(node), place)).or_insert(micros(at));
             }

@@ -8,10 +8,10 @@ use std::time::Duration;
 use synod_access::{
     Administration, AlarmChange, Backend, BackupRecord, BackupSource, BroadcastMessage, CallFuture,
     ClusterEvent, ClusterVersions, ComparedSlice, Context, Environment, Failure, GroupRoute,
-    Identity, InboundStream, KeySpace, KeySpaceChange, KeySpaceExport, KeySpaceRestore, Leadership,
-    LocalGroup, Member, MemberChange, NodeMetrics, NodeView, Opening, Overview, Peers,
-    PinnedCluster, PlacementPlan, Refused, Route, Service, SharedAccounts, SharedAlarms, Status,
-    TimeChange, TimeRefusal, Transactions,
+    Identity, InboundStream, KeySpace, KeySpaceChange, KeySpaceRestore, Leadership, LocalGroup,
+    Member, MemberChange, NodeMetrics, NodeView, Opening, Overview, Peers, PinnedCluster,
+    PlacementPlan, Refused, Route, Service, SharedAccounts, SharedAlarms, Status, TimeChange,
+    TimeRefusal, Transactions,
 };
 use synod_auth::{Caller, Change};
 use synod_catalog::{Copies, REPLICAS};
@@ -233,10 +233,6 @@ impl Administration for NodeHandle {
 
     fn key_spaces(&self) -> CallFuture<Vec<KeySpace>> {
         self.host().explained(self.clone().list_key_spaces())
-    }
-
-    fn export_key_space(&self, name: String) -> CallFuture<KeySpaceExport> {
-        self.host().explained(self.clone().export_named(name))
     }
 
     fn pin_cluster(&self, skipped: Vec<&'static str>) -> CallFuture<PinnedCluster> {

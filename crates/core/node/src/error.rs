@@ -42,6 +42,8 @@ pub enum StartErrorCause {
     KeySpaceElsewhere(String),
     /// These other members have the key space, too, and were not removed from the cluster.
     KeySpaceShared(Vec<String>),
+    /// These other survivors have newer writes than this member, and the operator has not named them all.
+    WritesWouldBeLost(Vec<String>),
     /// Continuing the cluster from this member would lose these key spaces, and the operator has not named them all.
     KeySpacesWouldBeLost(Vec<AbsentKeySpace>),
     /// Continuing the cluster from this member would lose data of this service, and the operator has not accepted that.
@@ -123,6 +125,7 @@ impl StartError {
             Cause::EngineDamaged(_) | Cause::EngineLost { .. } | Cause::Unreadable(_) => false,
             Cause::NothingToContinue | Cause::MajorityAnswers(_) => false,
             Cause::KeySpaceElsewhere(_) | Cause::KeySpaceShared(_) => false,
+            Cause::WritesWouldBeLost(_) => false,
             Cause::ServiceWouldBeLost(_) | Cause::ChunksWouldBeFreed => false,
             Cause::NoMessagesToContinue | Cause::LogShort { .. } | Cause::Quarantined(_) => false,
             Cause::KeySpacesWouldBeLost(_) | Cause::State(_) | Cause::Stopped => false,
@@ -178,6 +181,14 @@ impl fmt::Display for StartError {
                 "{} may still have the key space: start them. If they are lost for good, remove them with `synod \
                  member remove` while this member runs, and try again",
                 names.join(", ")
+            ),
+            Cause::WritesWouldBeLost(names) => write!(
+                f,
+                "continuing from {directory} would lose writes that other survivors have: {}. Nothing was \
+                 changed. `synod recover --data-dir {directory}` says from which one to continue. If that is \
+                 this one, or the others are lost by now, add `--confirm --drop-writes-of {}` to that command",
+                names.join(", "),
+                names.join(",")
             ),
             Cause::KeySpacesWouldBeLost(absent) => {
                 let places: Vec<String> = absent.iter().map(ToString::to_string).collect();

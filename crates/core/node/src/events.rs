@@ -3,10 +3,10 @@
 use crate::handle::NodeHandle;
 use crate::limits::{EVENTS_MAX, EVENTS_TIMEOUT};
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::VecDeque;
 use std::future::ready;
 use std::io;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use synod_access::{ClusterEvent, GroupContent, Service, serve_calls};
 use synod_codec::{DecodeError, Reader, Writer};
@@ -27,7 +27,7 @@ pub(crate) struct EventLog(Mutex<VecDeque<ClusterEvent>>);
 
 impl EventLog {
     fn lock(&self) -> MutexGuard<'_, VecDeque<ClusterEvent>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     fn add(&self, event: ClusterEvent) {

@@ -12,10 +12,10 @@ use crate::roster::Roster;
 pub(crate) use broadcasts::{Broadcasts, decode as decode_broadcast};
 use bytes::Bytes;
 pub(crate) use facts::NodeFacts;
+use parking_lot::{Mutex, MutexGuard};
 use silences::Silences;
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 use synod_access::{LackOfSpace, NodeView};
 use synod_catalog::Reach;
@@ -48,7 +48,7 @@ pub(crate) struct Packets(Mutex<Option<mpsc::Sender<Packet>>>);
 
 impl Packets {
     fn lock(&self) -> MutexGuard<'_, Option<mpsc::Sender<Packet>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Passes a packet on, or drops it, as the network might have.
@@ -74,17 +74,17 @@ pub(crate) struct Neighbours {
 
 impl Neighbours {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<StoreId, Option<NodeFacts>>> {
-        self.alive.lock().unwrap_or_else(PoisonError::into_inner)
+        self.alive.lock()
     }
 
     /// When this node last saw that it had a connection to a member.
     pub(crate) fn last_connected(&self, store: StoreId) -> Option<SystemTime> {
-        self.last_connected.lock().unwrap_or_else(PoisonError::into_inner).get(&store).copied()
+        self.last_connected.lock().get(&store).copied()
     }
 
     /// Takes the other members, and whether each is connected.
     fn note_connections(&self, members: impl Iterator<Item = (StoreId, bool)>) {
-        let mut last = self.last_connected.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.last_connected.lock();
         let now = synod_clock::machine_system_time();
         let time = |(store, is_connected)| {
             Some((store, if is_connected { now } else { *last.get(&store)? }))

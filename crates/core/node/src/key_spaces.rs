@@ -43,6 +43,7 @@ pub(crate) fn decodes(input: &Bytes) -> bool {
     Question::decode(input.clone()).is_ok()
         | health::Report::decode(input.clone()).is_ok()
         | crate::groups::Leaders::decode(input.clone()).is_ok()
+        | <crate::recovery::OtherSurvivor as prost::Message>::decode(input.clone()).is_ok()
 }
 
 fn refused(reason: KeySpaceRefusal) -> Failure {

@@ -102,6 +102,9 @@ pub const EVENTS_TIMEOUT: Duration = Duration::from_secs(1);
 /// their ports within this time.
 pub const OTHER_RESTORES_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// How often a node without a leader of group 0 asks the others where their logs end. An election rarely takes as long.
+pub const SURVIVORS_INTERVAL: Duration = Duration::from_secs(3);
+
 /// How long a member may take to report on its replicas. One that is silent for so long counts as down.
 pub const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -114,9 +117,6 @@ pub const REPLICAS_MESSAGE_BYTES_MAX: usize = 16 << 20;
 
 /// How long a port may stay in use before a new key space is refused: the port of one that was just deleted closes sooner.
 pub const PORT_RELEASE_TIMEOUT: Duration = Duration::from_millis(1500);
-
-/// How long a backup waits for a key space to elect a leader; less than a client command's default timeout.
-pub const EXPORT_LEADER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How long a chunk of a backup may take between two members. Longer than a client may pause, which is judged by the
 /// member that it asked.

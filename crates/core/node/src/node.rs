@@ -15,6 +15,7 @@ use crate::join::answer_joining_nodes;
 use crate::key_spaces::host_key;
 use crate::leadership::pass_on_leaderships;
 use crate::members::{follow_members, watch_members};
+use crate::recovery::note_survivors;
 use crate::roster::NodeRecord;
 use crate::time::keep_time;
 use crate::upgrade::{adopt_raised_version, finish_upgrade};
@@ -88,6 +89,7 @@ impl Node {
             ),
             tasks.spawn("rejoin", rejoin_without_room(handle.clone())),
             tasks.spawn("replicas", handle.clone().answer_about_replicas()),
+            tasks.spawn("survivors", note_survivors(handle.clone())),
             tasks.spawn("time", keep_time(handle.clone())),
             tasks.spawn("clock", handle.clone().tell_clock()),
             tasks.spawn("ability", watch_ability(handle.clone())),

@@ -5,9 +5,10 @@ use crate::cluster_version::ClusterVersion;
 use crate::gossip::{BROADCAST, GOSSIP, Packets};
 use crate::services::Services;
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard, RwLock};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
+use std::sync::{Arc, OnceLock};
 use synod_consensus::{GroupId, MEMBERS_MAX, StoreId};
 use synod_group::decode_message;
 use synod_group_host::HostHandle;
@@ -79,7 +80,7 @@ impl PeerAdmission {
 
     /// Locks the state of the bootstrap. Callers keep the guard for a moment only.
     pub(crate) fn bootstrap(&self) -> MutexGuard<'_, Bootstrap> {
-        self.shared.bootstrap.lock().unwrap_or_else(PoisonError::into_inner)
+        self.shared.bootstrap.lock()
     }
 
     /// Waits until the bootstrap may have progressed.
@@ -104,12 +105,12 @@ impl PeerAdmission {
     }
 
     fn has_admitted(&self, store: StoreId) -> bool {
-        self.shared.members.read().unwrap_or_else(PoisonError::into_inner).contains_key(&store)
+        self.shared.members.read().contains_key(&store)
     }
 
     fn note_admitted(&self, store: StoreId, member: ConnectedMember) {
         let roster = self.bootstrap().roster().cloned();
-        let mut members = self.shared.members.write().unwrap_or_else(PoisonError::into_inner);
+        let mut members = self.shared.members.write();
         members.insert(store, member);
         if let Some(roster) = roster.filter(|_| members.len() > ADMITTED_STORES_MAX) {
             members.retain(|known, _| *known == store || roster.members.contains_key(known));
@@ -117,13 +118,13 @@ impl PeerAdmission {
     }
 
     fn note_answer(&self, name: &str) {
-        let mut answered = self.shared.answered.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut answered = self.shared.answered.lock();
         answered.insert(name.to_owned());
     }
 
     /// Whether all these nodes have admitted or refused this one since the process started.
     pub(crate) fn have_answered<'a>(&self, mut names: impl Iterator<Item = &'a String>) -> bool {
-        let answered = self.shared.answered.lock().unwrap_or_else(PoisonError::into_inner);
+        let answered = self.shared.answered.lock();
         names.all(|name| answered.contains(name))
     }
 
@@ -133,12 +134,12 @@ impl PeerAdmission {
     }
 
     fn refused_for_release(&self) -> MutexGuard<'_, Option<Instant>> {
-        self.shared.refused_for_release.lock().unwrap_or_else(PoisonError::into_inner)
+        self.shared.refused_for_release.lock()
     }
 
     /// The members that have connected since this process started.
     pub(crate) fn connected_members(&self) -> BTreeMap<StoreId, ConnectedMember> {
-        self.shared.members.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.shared.members.read().clone()
     }
 
     /// Refuses a store that was removed, once no group needs it any more.
@@ -149,7 +150,7 @@ impl PeerAdmission {
         };
         let running = self.shared.running.get();
         if is_removed && !running.is_some_and(|host| host.status().has_member(store)) {
-            let mut members = self.shared.members.write().unwrap_or_else(PoisonError::into_inner);
+            let mut members = self.shared.members.write();
             members.remove(&store);
             return Err(Refusal::removed(store));
         }

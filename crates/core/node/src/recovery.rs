@@ -10,14 +10,18 @@
 //! # Invariants
 //! - Nothing changes while enough members answer to form a majority with this one.
 //! - A key space of which the member has no replica is dropped only if the operator names it. The same holds for the groups of services.
+//! - Writes that another survivor is known to have are dropped only if the operator names that survivor (`survivors.rs`).
 //! - The identity file changes first, and as a whole. A start completes what a crash has interrupted.
 
 mod last_replica;
 mod stopped;
+mod survivors;
 
 pub use crate::error::AbsentKeySpace;
 pub(crate) use last_replica::complete;
 pub use stopped::StoppedMember;
+pub(crate) use survivors::note_survivors;
+pub use survivors::{LogEnd, OtherSurvivor};
 
 use crate::bootstrap::{BootstrapMember, BootstrapRecord};
 use crate::cluster_version::ClusterVersion;
@@ -28,6 +32,7 @@ use crate::identity::IdentityFile;
 use crate::limits::ANSWER_TIMEOUT;
 use crate::roster::{Roster, host_port};
 use last_replica::continue_group;
+use std::collections::BTreeMap;
 use std::error::Error;
 use std::net::{TcpStream, ToSocketAddrs};
 use std::sync::Arc;
@@ -59,6 +64,8 @@ pub struct Survivor {
     pub absent_groups: Vec<GroupLabel>,
     /// The other members that vote.
     pub others: Vec<OtherMember>,
+    /// The members that have answered this one since the cluster lost its majority.
+    pub other_survivors: Vec<OtherSurvivor>,
     /// The peer URL that the cluster knows the member by, if any.
     pub peer_url: Option<String>,
 }
@@ -70,6 +77,8 @@ pub struct AcceptedLoss {
     pub key_spaces: Vec<String>,
     /// Of these services, the groups that the member lacks. Without its service group, all data of a service is lost.
     pub services: Vec<&'static Service>,
+    /// The names of other survivors, whose newer writes are lost.
+    pub writes_of: Vec<String>,
 }
 
 /// How far a group's log reaches on one member. Compare the terms first, then the indexes.
@@ -102,6 +111,50 @@ impl Survivor {
     pub fn has_majority(&self) -> bool {
         let answering = self.others.iter().filter(|other| other.answers).count() + 1;
         answering > self.others.len().div_ceil(2)
+    }
+
+    /// The groups of this member in which another survivor may have acknowledged writes that this one lacks.
+    #[must_use]
+    pub fn groups_behind(&self, other: &OtherSurvivor) -> Vec<&GroupPosition> {
+        let is_behind =
+            |own: &&GroupPosition| other.ends.get(&own.group.0).is_some_and(|end| *end > own.end());
+        self.groups.iter().filter(is_behind).collect()
+    }
+
+    /// The survivor that lacks the least, unless this member lacks no more. A missing replica counts as lacking.
+    ///
+    /// Groups 0 and 1 count first, and then those of services. Key spaces count last, because another survivor can save them.
+    #[must_use]
+    pub fn better_survivor(&self) -> Option<&OtherSurvivor> {
+        let own: BTreeMap<u64, LogEnd> =
+            self.groups.iter().map(|own| (own.group.0, own.end())).collect();
+        let mut longest = own.clone();
+        for (group, end) in self.other_survivors.iter().flat_map(|other| &other.ends) {
+            let known = longest.entry(*group).or_default();
+            *known = (*known).max(*end);
+        }
+        let rank_of = |group: GroupId| match group {
+            GroupId::META | GroupId::DEFAULT => 0,
+            _ if self.labelled_groups.iter().any(|labelled| labelled.id == group) => 1,
+            _ => 2,
+        };
+        let lacks = |ends: &BTreeMap<u64, LogEnd>| {
+            let mut groups_by_rank = [0; 3];
+            for (group, end) in &longest {
+                if ends.get(group) != Some(end) {
+                    groups_by_rank[rank_of(GroupId(*group))] += 1;
+                }
+            }
+            groups_by_rank
+        };
+        let best = self.other_survivors.iter().min_by_key(|other| lacks(&other.ends))?;
+        (lacks(&best.ends) < lacks(&own)).then_some(best)
+    }
+}
+
+impl GroupPosition {
+    fn end(&self) -> LogEnd {
+        LogEnd { term: self.term, index: self.last.0 }
     }
 }
 
@@ -145,6 +198,7 @@ pub fn survey(config: &NodeConfig) -> Result<Survivor, StartErrorCause> {
         labelled_groups: member.labelled_groups()?,
         absent_groups: member.absent_groups()?,
         others: others.collect(),
+        other_survivors: survivors::read(&config.data_directory, cluster)?,
         peer_url,
     })
 }
@@ -158,7 +212,7 @@ fn answers(url: &str) -> bool {
 ///
 /// # Errors
 /// See [`survey`]. [`StartErrorCause::MajorityAnswers`] if the cluster is not lost,
-/// [`StartErrorCause::KeySpacesWouldBeLost`] and [`StartErrorCause::ServiceWouldBeLost`].
+/// [`StartErrorCause::WritesWouldBeLost`], [`StartErrorCause::KeySpacesWouldBeLost`] and [`StartErrorCause::ServiceWouldBeLost`].
 pub fn continue_alone(
     config: &NodeConfig,
     accepted: &AcceptedLoss,
@@ -167,6 +221,12 @@ pub fn continue_alone(
     if survivor.has_majority() {
         let answering = survivor.others.into_iter().filter(|other| other.answers);
         return Err(StartErrorCause::MajorityAnswers(answering.map(|other| other.name).collect()));
+    }
+    let ahead =
+        survivor.other_survivors.iter().filter(|other| !survivor.groups_behind(other).is_empty());
+    let ahead: Vec<String> = ahead.map(|other| other.name.clone()).collect();
+    if ahead.iter().any(|name| !accepted.writes_of.contains(name)) {
+        return Err(StartErrorCause::WritesWouldBeLost(ahead));
     }
     if survivor.absent_key_spaces.iter().any(|absent| !accepted.key_spaces.contains(&absent.name)) {
         return Err(StartErrorCause::KeySpacesWouldBeLost(survivor.absent_key_spaces));
@@ -314,4 +374,41 @@ pub(crate) fn continue_once(config: &NodeConfig) -> Result<(), StartErrorCause> 
     }
     warn!(cluster = %record.cluster, "this node has continued its cluster before: remove --force-new-cluster");
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each replica is a group with the index of its last entry.
+    fn survivor(own: &[(u64, u64)], other: &[(u64, u64)]) -> Survivor {
+        let position = |&(group, index): &(u64, u64)| GroupPosition {
+            group: GroupId(group),
+            key_space: None,
+            term: 1,
+            last: LogIndex(index),
+            committed: LogIndex::ZERO,
+        };
+        let ends = other.iter().map(|&(group, index)| (group, LogEnd { term: 1, index })).collect();
+        Survivor {
+            cluster: ClusterId(1),
+            groups: own.iter().map(position).collect(),
+            absent_key_spaces: Vec::new(),
+            labelled_groups: Vec::new(),
+            absent_groups: Vec::new(),
+            others: Vec::new(),
+            other_survivors: vec![OtherSurvivor { ends, ..OtherSurvivor::default() }],
+            peer_url: None,
+        }
+    }
+
+    #[test]
+    fn the_newest_keys_count_more_than_key_spaces() {
+        let newest_keys = [(0, 5), (1, 9)];
+        let more_key_spaces = [(0, 5), (1, 8), (20, 3), (21, 3)];
+        assert!(survivor(&newest_keys, &more_key_spaces).better_survivor().is_none());
+        assert!(survivor(&more_key_spaces, &newest_keys).better_survivor().is_some());
+        assert!(survivor(&newest_keys, &newest_keys).better_survivor().is_none());
+        assert!(survivor(&more_key_spaces[..2], &more_key_spaces).better_survivor().is_some());
+    }
 }

@@ -70,7 +70,7 @@ pub struct FirstMember {
     pub accounts: Accounts,
     /// The backup, by which other restores of it are recognized.
     pub restored_from: RestoredFrom,
-    /// Whether files follow. No node starts in the directory then until [`FirstMember::finish_files`].
+    /// Whether files follow. No node starts in the directory then until [`FirstMember::finish`].
     pub awaits_files: bool,
     /// Whether the cluster begins without files that the old one had. It reports a pending restore then.
     pub lacks_files: bool,

@@ -5,8 +5,8 @@
 //! - A node that stops offers no service.
 
 use crate::limits::STREAMS_WAITING_MAX;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use synod_consensus::StoreId;
 use synod_transport::{InboundStream, Refusal, Service, TakeStream};
 use tokio::sync::mpsc::{self, error::TrySendError};
@@ -21,7 +21,7 @@ pub(crate) struct Services {
 
 impl Services {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<Service, Sender>> {
-        self.offered.lock().unwrap_or_else(PoisonError::into_inner)
+        self.offered.lock()
     }
 
     /// Offers `service` for as long as the receiver lives.

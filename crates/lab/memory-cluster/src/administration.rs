@@ -9,8 +9,8 @@ use std::time::Duration;
 use synod_access::{
     Administration, Backend, BackupRecord, BroadcastMessage, CallFuture, ClusterEvent,
     ClusterVersions, ComparedSlice, Context, Failure, GroupRoute, KeySpace, KeySpaceChange,
-    KeySpaceExport, KeySpaceRestore, LocalGroup, MemberChange, NodeView, Overview, PinnedCluster,
-    PlacementPlan, Refused, Route, TimeChange, TimeRefusal, Transactions,
+    KeySpaceRestore, LocalGroup, MemberChange, NodeView, Overview, PinnedCluster, PlacementPlan,
+    Refused, Route, TimeChange, TimeRefusal, Transactions,
 };
 use synod_catalog::{Copies, Service};
 use synod_consensus::{GroupId, StoreId};
@@ -112,10 +112,6 @@ impl Administration for MemoryMember {
     }
 
     fn key_spaces(&self) -> CallFuture<Vec<KeySpace>> {
-        not_modelled("key spaces of teams")
-    }
-
-    fn export_key_space(&self, _: String) -> CallFuture<KeySpaceExport> {
         not_modelled("key spaces of teams")
     }
 

@@ -1,9 +1,9 @@
 //! What a test does to the cluster.
 
-use crate::member::lock;
 use crate::state::{MEMBERS, State};
 use crate::{Counts, MemoryMember};
-use std::sync::{Arc, Mutex, Weak};
+use parking_lot::Mutex;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use synod_access::Backend;
 use synod_catalog::{Creation, Service};
@@ -55,7 +55,7 @@ impl MemoryCluster {
     /// If there is no such group.
     #[must_use]
     pub fn state_of(&self, group: GroupId) -> Reader {
-        lock(&self.state).groups[&group].reader()
+        self.state.lock().groups[&group].reader()
     }
 
     /// The member that leads a group, whatever a paused one believes.
@@ -64,13 +64,13 @@ impl MemoryCluster {
     /// If there is no such group.
     #[must_use]
     pub fn leader_of(&self, group: GroupId) -> usize {
-        let leader = lock(&self.state).groups[&group].leader;
+        let leader = self.state.lock().groups[&group].leader;
         MEMBERS.iter().position(|member| *member == leader).expect("the leader is a member")
     }
 
     /// Lets a member lead a group in a new term. All members that are not paused know it at once.
     pub fn elect(&self, group: GroupId, member: usize) {
-        lock(&self.state).elect(group, MEMBERS[member]);
+        self.state.lock().elect(group, MEMBERS[member]);
     }
 
     /// Stops all that a member sends or learns, and gives its groups to the first of the others. It still believes that it leads
@@ -78,28 +78,28 @@ impl MemoryCluster {
     ///
     /// That covers a process that is paused at any point between a read and a proposal.
     pub fn pause(&self, member: usize) {
-        lock(&self.state).pause(MEMBERS[member]);
+        self.state.lock().pause(MEMBERS[member]);
     }
 
     /// Lets the paused member go on. Its waiting proposals arrive before it learns of any new leader.
     pub fn resume(&self) {
-        lock(&self.state).resume();
+        self.state.lock().resume();
     }
 
     /// Lets a member lag so far that it cannot pin the cluster for a backup. It still counts as able.
     pub fn leave_behind(&self, member: usize) {
-        lock(&self.state).behind = Some(MEMBERS[member]);
+        self.state.lock().behind = Some(MEMBERS[member]);
     }
 
     /// What the members have asked of each other so far.
     #[must_use]
     pub fn counts(&self) -> Counts {
-        lock(&self.state).counts
+        self.state.lock().counts
     }
 
     /// Lets later calls between members take no time, so that requests succeed while the clock stands still.
     pub fn remove_latency(&self) {
-        lock(&self.state).has_latency = false;
+        self.state.lock().has_latency = false;
     }
 
     /// Moves the cluster time of all members on, and wakes what sleeps on it. Timers and leases do not notice.
@@ -128,6 +128,6 @@ async fn expire_leases(state: Weak<Mutex<State>>) {
     loop {
         sleep(EXPIRY_INTERVAL).await;
         let Some(state) = state.upgrade() else { return };
-        lock(&state).expire_leases();
+        state.lock().expire_leases();
     }
 }

@@ -1,7 +1,8 @@
 //! One member, and how its calls reach the cluster.
 
 use crate::state::State;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use parking_lot::{Mutex, MutexGuard};
+use std::sync::Arc;
 use std::time::Duration;
 use synod_access::{
     AccessControl, CallFuture, ClusterKind, Environment, Failure, Peers, SharedAccounts,
@@ -27,11 +28,6 @@ pub struct MemoryMember {
     pub(crate) environment: Environment,
     pub(crate) accounts: SharedAccounts,
     pub(crate) alarms: SharedAlarms,
-}
-
-pub(crate) fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
-    // The test has failed already, and a second panic would hide why.
-    state.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Fails a test that needs more than this cluster has.
@@ -66,7 +62,7 @@ impl MemoryMember {
     }
 
     pub(crate) fn state(&self) -> MutexGuard<'_, State> {
-        lock(&self.state)
+        self.state.lock()
     }
 
     /// Waits as long as this member is paused.

@@ -2,7 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
-use std::sync::{Arc, Mutex};
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::time::Duration;
 use synod_access::{Access, Context, Failure, Refused};
 use synod_catalog::PutIfUnchanged;
@@ -97,17 +98,17 @@ async fn each_led_group_has_a_task_which_begins_again_if_it_ends() {
     let begun = Arc::new(Mutex::new(Vec::new()));
     let noted = Arc::clone(&begun);
     let task = move |leader: Leader| {
-        noted.lock().unwrap().push(leader.group());
+        noted.lock().push(leader.group());
         sleep(10 * SECOND)
     };
     tokio::spawn(
         async move { while_leading_each(&node, || vec![GroupId::META, GROUP], task).await },
     );
     sleep(15 * SECOND).await;
-    assert_eq!(*begun.lock().unwrap(), [GROUP, GROUP]);
+    assert_eq!(*begun.lock(), [GROUP, GROUP]);
 
     cluster.elect(GroupId::META, 0);
     cluster.elect(GROUP, 1);
     sleep(9 * SECOND).await;
-    assert_eq!(*begun.lock().unwrap(), [GROUP, GROUP, GroupId::META]);
+    assert_eq!(*begun.lock(), [GROUP, GROUP, GroupId::META]);
 }

@@ -56,6 +56,12 @@ impl Replica {
         self.log.last()
     }
 
+    /// The ballot of the entry at [`Replica::last_index`].
+    #[must_use]
+    pub fn last_ballot(&self) -> Ballot {
+        self.log.last_position().ballot
+    }
+
     /// The entry at `index`, if it is in memory.
     #[must_use]
     pub fn entry(&self, index: LogIndex) -> Option<&Entry> {

@@ -3,8 +3,8 @@
 use super::{Access, Listener, denied};
 use crate::{
     Administration, BackupRecord, BroadcastMessage, ClusterEvent, ClusterVersions, Context,
-    Failure, GroupRoute, KeySpace, KeySpaceChange, KeySpaceExport, KeySpaceRestore, LocalGroup,
-    MemberChange, NodeView, Overview, PinnedCluster, PlacementPlan, Route, TimeChange, TimeRefusal,
+    Failure, GroupRoute, KeySpace, KeySpaceChange, KeySpaceRestore, LocalGroup, MemberChange,
+    NodeView, Overview, PinnedCluster, PlacementPlan, Route, TimeChange, TimeRefusal,
 };
 use std::time::Duration;
 #[cfg(doc)]
@@ -59,15 +59,6 @@ impl Access {
     pub async fn key_spaces(&self) -> Result<Vec<KeySpace>, Failure> {
         self.require_login().await?;
         self.administration()?.key_spaces().await
-    }
-
-    /// See [`Administration::export_key_space`].
-    ///
-    /// # Errors
-    /// [`Denied`] in addition.
-    pub async fn export_key_space(&self, name: String) -> Result<KeySpaceExport, Failure> {
-        self.require_root().await?;
-        self.administration()?.export_key_space(name).await
     }
 
     /// See [`Administration::pin_cluster`].

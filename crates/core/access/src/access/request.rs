@@ -8,10 +8,11 @@
 
 use super::{Access, denied};
 use crate::{AuditEvent, AuditResult, Audited, AuditedRequest, Failure, Refused};
+use parking_lot::{Mutex, MutexGuard};
 use std::fmt;
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use synod_auth::{Denied, GroupUse, Need, TopicUse};
 
 /// See the module's documentation.
@@ -29,7 +30,7 @@ impl fmt::Debug for Request {
 
 impl Request {
     fn needs(&self) -> MutexGuard<'_, Vec<Need>> {
-        self.needs.lock().unwrap_or_else(PoisonError::into_inner)
+        self.needs.lock()
     }
 }
 

@@ -2,12 +2,13 @@
 
 use super::connection::Connection;
 use super::framing::{CALL_BYTES_MAX, Framing, Plain};
-use super::{Boxed, lock, version_5};
+use super::{Boxed, version_5};
 use crate::{Feature, Opening, Peers, Service};
 use bytes::Bytes;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::future::pending;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, io};
 use synod_consensus::StoreId;
@@ -127,7 +128,7 @@ impl<F: Framing> Calls<F> {
         to: StoreId,
         request: F::Message,
     ) -> Result<F::Message, CallError> {
-        let shared = Arc::clone(lock(&self.connections).entry(to).or_default());
+        let shared = Arc::clone(self.connections.lock().entry(to).or_default());
         let mut kept = shared.lock().await;
         kept.take_if(|connection| !connection.is_usable());
         let connection = match &mut *kept {

@@ -1,11 +1,12 @@
 //! The caller's end of one stream.
 
+use super::Boxed;
 use super::framing::{Framing, write_all};
-use super::{Boxed, lock};
 use crate::Stream;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncRead, BufReader};
 use tokio::runtime::Handle;
@@ -73,13 +74,13 @@ impl<Message: Send + 'static> Connection<Message> {
                 () = lost => Err(io::ErrorKind::NotConnected.into()),
             };
             debug!("the stream to another member's service has ended: {ended:?}");
-            lock(&shared).end();
+            shared.lock().end();
         });
         Self { state, queue, task: task.abort_handle() }
     }
 
     pub(super) fn is_usable(&self) -> bool {
-        let state = lock(&self.state);
+        let state = self.state.lock();
         let is_unresponsive =
             state.unresponsive_since.is_some_and(|since| since.elapsed() > UNRESPONSIVE_MAX);
         !state.has_ended && !is_unresponsive && !self.queue.is_closed()
@@ -87,7 +88,7 @@ impl<Message: Send + 'static> Connection<Message> {
 
     /// Queues a request. After an error, the other member certainly does not receive it.
     pub(super) fn begin(&self, request: Message) -> io::Result<Call<Message>> {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         if state.waiting.len() >= WAITING_MAX {
             return Err(io::ErrorKind::ResourceBusy.into());
         }
@@ -105,7 +106,7 @@ impl<Message: Send + 'static> Connection<Message> {
 impl<Message> Drop for Connection<Message> {
     fn drop(&mut self) {
         self.task.abort();
-        lock(&self.state).end();
+        self.state.lock().end();
     }
 }
 
@@ -138,7 +139,7 @@ impl<Message> Drop for Call<Message> {
         if self.is_answered {
             return;
         }
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         if state.waiting.remove(&self.id).is_some() {
             state.unresponsive_since.get_or_insert_with(Instant::now);
         }
@@ -154,7 +155,7 @@ async fn exchange<F: Framing>(
     // Without it, the stream only costs more CPU time.
     _ = stream.move_to_current_runtime();
     let (read_half, write_half) = stream.into_split();
-    let take_request = |id| Some((id, lock(state).waiting.get_mut(&id)?.request.take()?));
+    let take_request = |id| Some((id, state.lock().waiting.get_mut(&id)?.request.take()?));
     tokio::select! {
         ended = write_all(framing, write_half, queued, take_request) => ended,
         ended = read_responses(framing, read_half, state) => ended,
@@ -169,6 +170,6 @@ async fn read_responses<F: Framing>(
     let mut from = BufReader::new(from);
     loop {
         let (id, response) = framing.read(&mut from).await?;
-        lock(state).deliver(id, response);
+        state.lock().deliver(id, response);
     }
 }

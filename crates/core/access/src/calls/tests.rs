@@ -6,6 +6,7 @@ use super::*;
 use crate::{Feature, InboundStream, Opening, Peers, Service, Stream};
 use bytes::Bytes;
 use futures::future::join_all;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
@@ -44,8 +45,8 @@ impl Peers for Network {
     }
 
     fn open_stream(&self, _: StoreId, service: Service) -> Opening {
-        lock(&self.opened).push(service);
-        let offer = lock(&self.offers).get(&service).cloned();
+        self.opened.lock().push(service);
+        let offer = self.offers.lock().get(&service).cloned();
         let from = self.store();
         Box::pin(async move {
             let (near, far) = Stream::pair_in_memory();
@@ -62,7 +63,7 @@ impl Peers for Network {
 
     fn take_streams(&self, service: Service) -> mpsc::Receiver<(StoreId, InboundStream)> {
         let (offer, streams) = mpsc::channel(1);
-        lock(&self.offers).insert(service, offer);
+        self.offers.lock().insert(service, offer);
         streams
     }
 }
@@ -77,7 +78,7 @@ impl Network {
             async move {
                 let seconds = *request.first().ok_or(io::ErrorKind::InvalidData)?;
                 sleep(u32::from(seconds) * SECOND).await;
-                lock(&finished).push(request.clone());
+                finished.lock().push(request.clone());
                 Ok(request)
             }
         }));
@@ -98,8 +99,8 @@ async fn calls_share_a_stream_and_overtake_each_other() {
     for (request, response) in requests.iter().zip(responses) {
         assert_eq!(response.unwrap()[..], request[..]);
     }
-    assert_eq!(lock(&network.finished).concat(), [1, 2, 3]);
-    assert_eq!(*lock(&network.opened), [Service::REPORTS]);
+    assert_eq!(network.finished.lock().concat(), [1, 2, 3]);
+    assert_eq!(*network.opened.lock(), [Service::REPORTS]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -115,7 +116,7 @@ async fn a_failed_call_ends_at_once_and_spares_the_others() {
     };
     let (slow, ()) = tokio::join!(network.call(&calls, &[5]), failing);
     assert_eq!(slow.unwrap()[..], [5]);
-    assert_eq!(lock(&network.opened).len(), 1);
+    assert_eq!(network.opened.lock().len(), 1);
 }
 
 #[tokio::test(start_paused = true)]
@@ -137,8 +138,8 @@ async fn the_loss_of_a_member_ends_its_calls_but_not_their_work() {
 
     network.is_lost.send_replace(false);
     network.call(&calls, &[10]).await.unwrap();
-    assert_eq!(lock(&network.finished).concat(), [5, 10]);
-    assert_eq!(lock(&network.opened).len(), 2);
+    assert_eq!(network.finished.lock().concat(), [5, 10]);
+    assert_eq!(network.opened.lock().len(), 2);
 }
 
 #[tokio::test(start_paused = true)]
@@ -172,7 +173,7 @@ async fn a_stream_is_replaced_if_no_call_succeeds_after_one_was_given_up() {
         }
         sleep(UNRESPONSIVE_MAX + SECOND).await;
         network.call(&calls, &[0]).await.unwrap();
-        assert_eq!(lock(&network.opened).len(), streams);
+        assert_eq!(network.opened.lock().len(), streams);
     }
 }
 
@@ -184,7 +185,7 @@ async fn further_requests_wait_while_too_many_are_in_progress() {
     let all = join_all((0..=in_progress_max).map(|_| network.call(&calls, &[10])));
     let counting = async {
         sleep(15 * SECOND).await;
-        lock(&network.finished).len()
+        network.finished.lock().len()
     };
     let (responses, finished_early) = tokio::join!(all, counting);
     assert_eq!(finished_early, in_progress_max);
@@ -228,5 +229,5 @@ async fn in_version_5_each_call_has_a_stream_to_the_old_number() {
     let calls = network.offer(Service::REPORTS);
     assert_eq!(network.call(&calls, &[1]).await.unwrap()[..], [1]);
     assert_eq!(network.call(&calls, &[6, 0, 60]).await.unwrap()[..], [6, 0, 60]);
-    assert_eq!(*lock(&network.opened), [Service(8); 2]);
+    assert_eq!(*network.opened.lock(), [Service(8); 2]);
 }

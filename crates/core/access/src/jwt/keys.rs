@@ -72,45 +72,33 @@ enum Private {
 }
 
 /// Why there is no key.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum JwtKeyError {
     /// No such method is known.
+    #[error("sign-method must be one of {}", Vec::from_iter(METHODS.iter().map(|method| method.name)).join(", "))]
     Method,
     /// A key is missing.
+    #[error(
+        "a file with a key is missing: name one with priv-key, or with pub-key if another program \
+         issues the tokens (not for HS256, HS384 and HS512)"
+    )]
     Missing,
     /// The public key cannot be read, or is for another method.
+    #[error(
+        "pub-key has no public key or certificate for this sign-method in PEM format (RSA needs 2048 \
+         bits)"
+    )]
     Public,
     /// The private key cannot be read, or is for another method.
+    #[error(
+        "priv-key has no private key for this sign-method in PEM format, without a password (RSA needs \
+         2048 bits)"
+    )]
     Private,
     /// The keys do not belong together.
+    #[error("pub-key does not belong to priv-key")]
     Mismatch,
 }
-
-impl fmt::Display for JwtKeyError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Method => {
-                let names = METHODS.iter().map(|method| method.name).collect::<Vec<_>>();
-                write!(f, "sign-method must be one of {}", names.join(", "))
-            }
-            Self::Missing => f.write_str(
-                "a file with a key is missing: name one with priv-key, or with pub-key if another program \
-                 issues the tokens (not for HS256, HS384 and HS512)",
-            ),
-            Self::Public => f.write_str(
-                "pub-key has no public key or certificate for this sign-method in PEM format (RSA needs 2048 \
-                 bits)",
-            ),
-            Self::Private => f.write_str(
-                "priv-key has no private key for this sign-method in PEM format, without a password (RSA needs \
-                 2048 bits)",
-            ),
-            Self::Mismatch => f.write_str("pub-key does not belong to priv-key"),
-        }
-    }
-}
-
-impl std::error::Error for JwtKeyError {}
 
 impl fmt::Debug for JwtKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

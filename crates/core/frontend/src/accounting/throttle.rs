@@ -11,11 +11,11 @@
 use super::backlog::Backlog;
 use super::buckets::Buckets;
 use super::{Accounting, NodeAccounts};
-use crate::metrics::lock;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use synod_access::Access;
 use synod_auth::UserLimits;
@@ -106,7 +106,7 @@ impl Throttles {
             "counter",
             "Requests that were delayed or refused by the limits of their user.",
         );
-        for (protocol, counts) in lock(&self.counts).clone() {
+        for (protocol, counts) in self.counts.lock().clone() {
             text.sample(name, &[("action", "delayed"), ("protocol", protocol)], counts.delayed);
             text.sample(name, &[("action", "refused"), ("protocol", protocol)], counts.refused);
         }
@@ -190,14 +190,14 @@ impl Throttle {
             user.buckets.reserve(now, bytes, wait_max, user.backlog.has_room(bytes))
         })?;
         if !wait.is_zero() {
-            lock(&self.node.throttles.counts).entry(self.protocol).or_default().delayed += 1;
+            self.node.throttles.counts.lock().entry(self.protocol).or_default().delayed += 1;
         }
         Some(wait)
     }
 
     /// Returns whether the connection is within the limit.
     fn count_connection(&self, connection: &UserConnection) -> bool {
-        let mut counted = lock(&connection.0.counted);
+        let mut counted = connection.0.counted.lock();
         if counted.as_ref().is_some_and(|counted| counted.user == self.user()) {
             return true;
         }
@@ -217,7 +217,7 @@ impl Throttle {
     }
 
     async fn refuse(&self, reason: Throttled) -> Throttled {
-        lock(&self.node.throttles.counts).entry(self.protocol).or_default().refused += 1;
+        self.node.throttles.counts.lock().entry(self.protocol).or_default().refused += 1;
         sleep(REFUSAL_DELAY).await;
         reason
     }
@@ -225,7 +225,7 @@ impl Throttle {
     /// Changes the user's consumption under the present limits. `change` also gets the time.
     fn update<T>(&self, change: impl FnOnce(&mut Consumption, Duration) -> T) -> T {
         let limits = self.limits();
-        let mut users = lock(&self.node.throttles.users);
+        let mut users = self.node.throttles.users.lock();
         let now = self.node.throttles.started.elapsed();
         if !users.contains_key(self.user()) {
             // Deleted users must not pile up.
@@ -255,7 +255,7 @@ impl Drop for WaitingRequest<'_> {
 
 impl Drop for CountedConnection {
     fn drop(&mut self) {
-        let mut users = lock(&self.node.throttles.users);
+        let mut users = self.node.throttles.users.lock();
         users.get_mut(&self.user).expect("a user with connections is kept").connections -= 1;
     }
 }

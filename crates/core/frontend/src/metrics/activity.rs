@@ -5,14 +5,15 @@ use super::outcome::Outcome;
 use super::request_id::RequestId;
 use super::slow::Slowest;
 use super::traffic::{Traffic, TrafficStep};
-use super::{add, lock, read, whole_microseconds};
+use super::{add, read, whole_microseconds};
 use crate::accounting::Accounting;
 use crate::usage::Usage;
+use parking_lot::Mutex;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::atomic::AtomicU64;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use synod_api::synod::monitoring::v1::SlowRequest;
 use synod_metrics::{Durations, REQUEST_BOUNDS, Stages, Text};
@@ -63,7 +64,7 @@ pub struct RequestDetails {
 
 impl NodeActivity {
     pub(super) fn of(&self, key_space: &str, protocol: &'static str) -> Arc<Activity> {
-        let mut activities = lock(&self.activities);
+        let mut activities = self.activities.lock();
         activities.retain(|_, activity| activity.strong_count() > 0);
         let known = activities.entry((key_space.to_owned(), protocol)).or_default();
         known.upgrade().unwrap_or_else(|| {
@@ -85,19 +86,19 @@ impl NodeActivity {
             let (traffic, slowest) = (Traffic::new(protocol), Slowest::default());
             Arc::new(Recent { started: Instant::now(), traffic, slowest })
         };
-        Arc::clone(lock(&self.protocols).entry(protocol).or_insert_with(new))
+        Arc::clone(self.protocols.lock().entry(protocol).or_insert_with(new))
     }
 
     pub(super) fn traffic(&self) -> Vec<TrafficStep> {
         let steps =
             |it: &Arc<Recent>| it.traffic.steps(it.at(Instant::now()), synod_clock::machine_time);
-        lock(&self.protocols).values().flat_map(steps).collect()
+        self.protocols.lock().values().flat_map(steps).collect()
     }
 
     /// The slowest first.
     pub(super) fn slow_requests(&self) -> Vec<SlowRequest> {
         let requests = |it: &Arc<Recent>| it.slowest.requests(it.at(Instant::now()));
-        let mut all: Vec<_> = lock(&self.protocols).values().flat_map(requests).collect();
+        let mut all: Vec<_> = self.protocols.lock().values().flat_map(requests).collect();
         all.sort_by_key(|request| Reverse(request.total_microseconds));
         all
     }
@@ -109,7 +110,7 @@ impl NodeActivity {
         text.family(requests, "counter", "Requests that have ended, except streams and waits.");
         text.family(failures, "counter", "Those that failed through no fault of their client.");
         text.family(durations, "histogram", "Their latency in seconds.");
-        let all: Vec<_> = lock(&self.activities).values().filter_map(Weak::upgrade).collect();
+        let all: Vec<_> = self.activities.lock().values().filter_map(Weak::upgrade).collect();
         for activity in all.iter().filter(|it| shows(&it.key_space)) {
             let (name, histogram) = (activity.key_space.as_str(), activity.durations.histogram());
             // Idle key spaces would make up most of the page.

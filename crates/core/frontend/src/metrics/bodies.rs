@@ -1,11 +1,12 @@
 //! Counts the bytes of bodies as they pass.
 
 use super::count::RunningCall;
-use super::{AccountedCall, Metrics, lock};
+use super::{AccountedCall, Metrics};
 use bytes::Bytes;
 use http_body::Frame;
+use parking_lot::Mutex;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use tonic::codegen::Body as HttpBody;
 use tonic::{Code, Status, body::Body};
@@ -31,7 +32,7 @@ pub(super) struct CountedBody {
 impl CountedBody {
     fn count(&mut self, frame: &Frame<Bytes>) {
         if let Some(data) = frame.data_ref() {
-            let mut accounted = lock(&self.accounted);
+            let mut accounted = self.accounted.lock();
             match self.direction {
                 Direction::In => {
                     self.metrics.iter().for_each(|it| it.count_received(data.len()));
@@ -46,7 +47,7 @@ impl CountedBody {
         }
         if let Some(trailers) = frame.trailers_ref().filter(|_| self.direction == Direction::Out) {
             let status = Status::from_header_map(trailers);
-            lock(&self.accounted).answered(status.as_ref());
+            self.accounted.lock().answered(status.as_ref());
             if let Some(running) = &mut self.running {
                 running.end(status.map_or(Code::Unknown, |status| status.code()));
             }

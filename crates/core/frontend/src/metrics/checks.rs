@@ -1,7 +1,7 @@
 //! The results of the checks behind `/livez` and `/readyz`, each of which may be asked for alone.
 
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use synod_metrics::Text;
 
 /// The results of every check that has run. Only probes and the page lock them, never a call.
@@ -46,7 +46,6 @@ impl Checks {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<CheckId, Results>> {
-        // Nothing panics while it holds the lock, and counters are valid after every step.
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }

@@ -4,13 +4,14 @@ use super::activity::RequestDetails;
 use super::bodies::{CountedBody, Direction};
 use super::calls::Call;
 use super::request_id::RequestId;
-use super::{AccountedCall, Metrics, lock};
+use super::{AccountedCall, Metrics};
 use crate::grpc::address_of;
+use parking_lot::Mutex;
 use std::convert::Infallible;
 use std::future::Future;
 use std::net::IpAddr;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Instant;
 use synod_metrics::stages::{Measured, Stages, measure};
@@ -109,7 +110,7 @@ where
                 None => response.await,
             };
             let failed = Status::from_header_map(response.headers());
-            lock(&accounted).answered(failed.as_ref());
+            accounted.lock().answered(failed.as_ref());
             // A unary call ends with the head of its response, a stream with its body.
             if let Some(mut ended) = running.take_if(|it| failed.is_some() || !it.call.is_stream())
             {

@@ -4,12 +4,13 @@ use super::activity::{Activity, RequestDetails};
 use super::calls::CALL_BOUNDS;
 use super::outcome::Outcome;
 use super::running::RunningRequest;
-use super::{add, lock, read};
+use super::{add, read};
 use crate::accounting::{Cause, Entry, RequestError};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use synod_metrics::{Durations, Text};
 
@@ -44,12 +45,12 @@ impl Protocols {
     pub(super) fn add(&self, name: &'static str, activity: Arc<Activity>) -> Arc<ProtocolCounters> {
         let (connections, requests) = (AtomicU64::new(0), Mutex::default());
         let counters = Arc::new(ProtocolCounters { name, connections, requests, activity });
-        lock(&self.0).push(Arc::clone(&counters));
+        self.0.lock().push(Arc::clone(&counters));
         counters
     }
 
     pub(super) fn write(&self, text: &mut Text) {
-        let protocols = lock(&self.0).clone();
+        let protocols = self.0.lock().clone();
         if protocols.is_empty() {
             return;
         }
@@ -61,7 +62,7 @@ impl Protocols {
             let labelled = |(request, counters)| {
                 ([("protocol", protocol.name), ("request", request)], counters)
             };
-            requests.extend(lock(&protocol.requests).clone().into_iter().map(labelled));
+            requests.extend(protocol.requests.lock().clone().into_iter().map(labelled));
         }
         let name = "synod_protocol_requests_total";
         text.family(name, "counter", "Requests of clients that have ended.");
@@ -90,7 +91,7 @@ impl ProtocolCounters {
             let (durations, activity) = (Durations::new(&CALL_BOUNDS), Arc::clone(&self.activity));
             Arc::new(RequestCounters { name, outcomes: Default::default(), durations, activity })
         };
-        Arc::clone(lock(&self.requests).entry(name).or_insert_with(new))
+        Arc::clone(self.requests.lock().entry(name).or_insert_with(new))
     }
 
     /// Accounts a refusal that ends a connection, such as a failed login. The metrics of requests do not count it.

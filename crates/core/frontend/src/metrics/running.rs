@@ -4,7 +4,6 @@
 //! large upload to the head of the response.
 
 use super::activity::RequestDetails;
-use super::lock;
 use super::outcome::Outcome;
 use super::protocols::RequestCounters;
 use super::request_id::RequestId;
@@ -12,8 +11,9 @@ use crate::accounting::{Cause, Entry};
 use bytes::Bytes;
 use http_body::{Body as _, Frame};
 use http_body_util::BodyExt;
+use parking_lot::Mutex;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use synod_metrics::stages;
 use tonic::body::Body;
@@ -68,7 +68,7 @@ impl RunningRequest {
         }
         let received = Arc::clone(self.received.insert(Arc::new(Mutex::new((self.since, 0)))));
         Body::new(body.map_frame(move |frame: Frame<Bytes>| {
-            let (newest, bytes) = &mut *lock(&received);
+            let (newest, bytes) = &mut *received.lock();
             *bytes += frame.data_ref().map_or(0, |data| data.len() as u64);
             if *bytes > SMALL_BODY_BYTES_MAX {
                 *newest = Instant::now();
@@ -100,7 +100,7 @@ impl RunningRequest {
 
 impl Drop for RunningRequest {
     fn drop(&mut self) {
-        let (from, bytes) = self.received.as_ref().map_or((self.since, 0), |it| *lock(it));
+        let (from, bytes) = self.received.as_ref().map_or((self.since, 0), |it| *it.lock());
         let mut entry = std::mem::take(&mut self.entry);
         entry.whole.received_bytes += bytes;
         if self.is_throttled {

@@ -1,7 +1,7 @@
 //! The metrics that services write themselves.
 
+use parking_lot::RwLock;
 use std::fmt;
-use std::sync::{PoisonError, RwLock};
 use synod_metrics::Text;
 
 type Writer = Box<dyn Fn(&mut Text) + Send + Sync>;
@@ -11,11 +11,11 @@ pub(super) struct Services(RwLock<Vec<Writer>>);
 
 impl Services {
     pub(super) fn add(&self, writer: Writer) {
-        self.0.write().unwrap_or_else(PoisonError::into_inner).push(writer);
+        self.0.write().push(writer);
     }
 
     pub(super) fn write(&self, text: &mut Text) {
-        self.0.read().unwrap_or_else(PoisonError::into_inner).iter().for_each(|write| write(text));
+        self.0.read().iter().for_each(|write| write(text));
     }
 }
 

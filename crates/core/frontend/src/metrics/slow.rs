@@ -4,9 +4,9 @@
 //! dismissed by two atomic loads: of a million requests in a minute, about 200 take the lock.
 
 use super::read;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use synod_api::synod::monitoring::v1::SlowRequest;
 use tracing::info;
 
@@ -78,7 +78,7 @@ impl Slowest {
 
     /// Also drops the minutes that are too old.
     fn lock(&self, now_us: u64) -> MutexGuard<'_, Kept> {
-        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut kept = self.kept.lock();
         kept.minutes.retain(|(minute, _)| minute + MINUTES_MAX >= now_us / MINUTE_US);
         kept
     }

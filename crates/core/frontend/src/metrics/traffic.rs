@@ -3,9 +3,9 @@
 //! No timer ends a step: the first request or question after its end does, under a lock. Other requests add to atomics.
 
 use super::{add, read};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use synod_metrics::microseconds;
 
@@ -90,7 +90,7 @@ impl Traffic {
 
     /// Ends the running step if that is due.
     fn advance(&self, now_us: u64, unix: impl FnOnce() -> Duration) -> MutexGuard<'_, Steps> {
-        let mut steps = self.steps.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut steps = self.steps.lock();
         if now_us < read(&self.ends_us) {
             return steps;
         }

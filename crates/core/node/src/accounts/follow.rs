@@ -4,8 +4,9 @@ use super::NameSearch;
 use crate::alarms::read_alarms;
 use crate::handle::NodeHandle;
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use synod_access::{SharedAccounts, SharedAlarms};
 use synod_auth::{ACCOUNTS_PREFIX, Accounts, Realm};
 use synod_catalog::{GroupRecord, Service};
@@ -46,7 +47,7 @@ impl Realms {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<GroupId, Arc<AccountsCopy>>> {
-        self.key_spaces.lock().unwrap_or_else(PoisonError::into_inner)
+        self.key_spaces.lock()
     }
 
     pub(crate) fn cluster(&self) -> &Arc<AccountsCopy> {

@@ -11,9 +11,9 @@ use super::verdict::{DISPUTED, Verdict, dispute, judge};
 use crate::handle::NodeHandle;
 use crate::limits::ANSWER_TIMEOUT;
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use synod_access::{ComparedSlice, Context, Failure, Refused};
 use synod_consensus::{GroupId, Membership, StoreId};
@@ -31,7 +31,7 @@ pub(crate) struct Disputes(Mutex<BTreeMap<GroupId, Bytes>>);
 
 impl Disputes {
     pub(super) fn lock(&self) -> MutexGuard<'_, BTreeMap<GroupId, Bytes>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

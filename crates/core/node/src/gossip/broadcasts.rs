@@ -4,7 +4,7 @@ use super::proxies::Proxies;
 use crate::handle::NodeHandle;
 use crate::limits::{BROADCASTS_HEARD_MAX, BROADCASTS_WAITING_MAX};
 use bytes::Bytes;
-use std::sync::{Mutex, PoisonError};
+use parking_lot::Mutex;
 use std::time::Duration;
 use synod_access::{
     BROADCAST_BYTES_MAX, BroadcastMessage, BroadcastRefusal, Failure, Refused, Route,
@@ -46,7 +46,7 @@ impl Default for Broadcasts {
 impl Broadcasts {
     /// Begins to take messages.
     pub(super) fn take(&self) -> mpsc::Receiver<Outgoing> {
-        let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut waiting = self.waiting.lock();
         waiting.take().expect("a node has one gossip task")
     }
 

@@ -1,8 +1,8 @@
 //! Proxies that report to this member or to another one.
 
 use crate::limits::PROXIES_MAX;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use synod_access::{BroadcastMessage, NodeView, PROXIES_TOPIC, PROXY_REPORT_INTERVAL, ProxyReport};
 use tokio::time::Instant;
@@ -17,7 +17,7 @@ pub(crate) struct Proxies(Mutex<BTreeMap<u64, (Instant, ProxyReport)>>);
 impl Proxies {
     /// The proxies that are there.
     fn present(&self, now: Instant) -> MutexGuard<'_, BTreeMap<u64, (Instant, ProxyReport)>> {
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.0.lock();
         known.retain(|_, (heard_at, _)| now.duration_since(*heard_at) < SILENCE_MAX);
         known
     }

@@ -4,8 +4,8 @@ use super::CreateGroupError;
 use crate::handle::NodeHandle;
 use crate::limits::FIRST_LEADERS_TIMEOUT;
 use crate::members::unreadable;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 use synod_access::{Backend, Context, Failure, KeySpaceRefusal, Refused};
 use synod_catalog::{NoNewGroup, Service, ServiceGroups, StreamGroups};
 use synod_consensus::GroupId;
@@ -34,8 +34,7 @@ impl NodeHandle {
     /// Whether the groups of a service run, and no other can be added now.
     pub(crate) fn has_all_groups(&self, service: &Service, at_least: usize) -> bool {
         let meta = self.host().status().meta().reader();
-        let complete =
-            || self.shared.complete_services.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let complete = || self.shared.complete_services.0.lock();
         let is_known = |(revision, count): &(Revision, usize)| {
             *revision == meta.revision() && *count >= at_least
         };

@@ -4,8 +4,8 @@ use crate::handle::NodeHandle;
 use crate::key_spaces::Question;
 use crate::limits::{LEADER_VALID_FOR, LEADERS_TIMEOUT, NEWER_LEADER_TIMEOUT, NO_LEADER_VALID_FOR};
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use synod_access::{Failure, GroupRoute, Refused};
 use synod_catalog::{GROUPS_MAX, GroupState};
 use synod_codec::{DecodeError, Reader, Writer};
@@ -32,7 +32,7 @@ struct Known {
 
 impl Routes {
     fn lock(&self) -> MutexGuard<'_, Known> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+        self.known.lock()
     }
 
     fn leader(&self, group: GroupId) -> Option<(Option<StoreId>, Instant)> {

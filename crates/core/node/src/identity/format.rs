@@ -217,10 +217,6 @@ mod tests {
         identity
     }
 
-    fn hexadecimal(bytes: &[u8]) -> String {
-        bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-    }
-
     /// Golden samples. They change only together with the format version.
     #[test]
     fn each_format_version_keeps_its_bytes() {
@@ -230,12 +226,12 @@ mod tests {
         let second = "53594e4f4449444e0200000056000000bef7f52207000000000000000400000000000000010161\
                       01012b01030000000000000001010161070000000000000015687474703a2f2f3132372e302e30\
                       2e313a32333830020000000209000000000000000800000000000000";
-        assert_eq!(hexadecimal(&example(true).encode()), first);
-        assert_eq!(hexadecimal(&upgraded().encode()), second);
+        assert_eq!(hex::encode(example(true).encode()), first);
+        assert_eq!(hex::encode(upgraded().encode()), second);
         let record = founded_with_version_2().bootstrap.unwrap().encode();
         let second_record = "020300000000000000010101610700000000000000\
                              15687474703a2f2f3132372e302e302e313a32333830020000000500000000000000010162";
-        assert_eq!(hexadecimal(&record), second_record);
+        assert_eq!(hex::encode(record), second_record);
         let restored = BootstrapRecord {
             cluster_version: ClusterVersion::V3,
             restored_from: Some(RestoredFrom { backup: 0xb0, cluster: ClusterId(2) }),
@@ -244,7 +240,7 @@ mod tests {
         let third_record = "030300000000000000010101610700000000000000\
                             15687474703a2f2f3132372e302e302e313a3233383003000000000000000000000000\
                             01b0000000000000000200000000000000";
-        assert_eq!(hexadecimal(&restored.encode()), third_record);
+        assert_eq!(hex::encode(restored.encode()), third_record);
         let for_tests = BootstrapRecord {
             cluster_version: ClusterVersion::V4,
             kind: synod_access::ClusterKind::Test,
@@ -252,7 +248,7 @@ mod tests {
         };
         let fourth_record = "040300000000000000010101610700000000000000\
                              15687474703a2f2f3132372e302e302e313a32333830040000000000000000000000000002";
-        assert_eq!(hexadecimal(&for_tests.encode()), fourth_record);
+        assert_eq!(hex::encode(for_tests.encode()), fourth_record);
     }
 
     #[test]

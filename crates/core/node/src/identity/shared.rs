@@ -2,7 +2,8 @@
 
 use super::{IdentityError, IdentityFile};
 use crate::cluster_version::ClusterVersion;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use parking_lot::{Mutex, MutexGuard};
+use std::sync::Arc;
 use tokio::task::spawn_blocking;
 
 /// The identity file until the node stops. Clones share it.
@@ -36,6 +37,6 @@ impl SharedIdentityFile {
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<IdentityFile>> {
-        self.file.lock().unwrap_or_else(PoisonError::into_inner)
+        self.file.lock()
     }
 }

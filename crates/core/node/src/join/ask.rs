@@ -10,9 +10,10 @@ use crate::limits::{JOIN_MESSAGE_BYTES_MAX, JOIN_RETRY_DELAY, JOIN_TIMEOUT};
 use crate::message::{receive, send};
 use crate::roster::host_port;
 use bytes::Bytes;
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use synod_consensus::{GroupId, Protocol, StoreId};
 use synod_group_host::paths::LOG_DIRECTORY;
 use synod_group_host::random;
@@ -170,7 +171,7 @@ impl Newcomer {
 
     /// The members that were met.
     fn members(&self) -> Vec<Member> {
-        self.members.lock().unwrap_or_else(PoisonError::into_inner).values().copied().collect()
+        self.members.lock().values().copied().collect()
     }
 }
 
@@ -195,7 +196,7 @@ impl LocalPeer for Newcomer {
         if peer.cluster == ClusterId::NONE {
             return Err(Refusal::joining(&peer.name, peer.cluster));
         }
-        let mut members = self.members.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut members = self.members.lock();
         members.insert(peer.name.clone(), Member::of(peer));
         Ok(())
     }

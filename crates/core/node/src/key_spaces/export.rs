@@ -1,28 +1,23 @@
-//! Exports a team's key space for a backup: from this node's replica, or from that of another member.
+//! Describes the cluster for a backup, and sends the states of this node's replicas to the member that makes it.
 
-use super::questions::Question;
-use super::{META, refused};
+use super::refused;
 use crate::bootstrap::BootstrapRecord;
 use crate::cluster_version::ClusterVersion;
 use crate::handle::NodeHandle;
-use crate::limits::{
-    EXPORT_LEADER_TIMEOUT, EXPORT_STALL_TIMEOUT, MOVING_CHECK_INTERVAL, REPLICAS_MESSAGE_BYTES_MAX,
-};
+use crate::limits::EXPORT_STALL_TIMEOUT;
 use crate::members::unreadable;
-use crate::message::{receive, send};
+use crate::message::send;
 use bytes::Bytes;
 use std::io;
 use synod_access::{
-    Backend, BackupSource, Context, Failure, InboundStream, KeySpaceExport, KeySpaceSettings,
-    StateChunks, Stream, Unknown, chunks_of,
+    Backend, BackupSource, Context, Failure, InboundStream, KeySpaceSettings, StateChunks,
+    chunks_of,
 };
 use synod_auth::{ACCOUNTS_PREFIX, Accounts, Realm};
 use synod_catalog::{Inherited, KeySpaceRefusal, KeySpaces, Service, is_restore_pending};
 use synod_consensus::{GroupId, StoreId};
 use synod_mvcc::{Fatal, KeyRange, Range, ReadError, Reader};
-use tokio::sync::mpsc;
-use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 /// What a backup must know of a cluster, as of `meta`, a state of its group 0.
 pub(crate) fn backup_source(
@@ -76,40 +71,6 @@ impl NodeHandle {
             .map_err(unreadable)
     }
 
-    /// See [`synod_access::Administration::export_key_space`].
-    pub(crate) async fn export_named(self, name: String) -> Result<KeySpaceExport, Failure> {
-        self.linearize(&META).await?;
-        let mut spaces = self.describe_for_backup()?.key_spaces.into_iter();
-        let settings =
-            spaces.find(|it| it.name == name).ok_or(refused(KeySpaceRefusal::NotFound))?;
-        let accounts = accounts_in(Realm::KeySpace(settings.group), &self.reader(&META)?);
-        let accounts = accounts.map_err(unreadable)?;
-        let exported = timeout(EXPORT_LEADER_TIMEOUT, self.export_from_any(settings.group)).await;
-        let chunks = exported.map_err(|_| refused(KeySpaceRefusal::Unavailable))??;
-        Ok(KeySpaceExport { settings, accounts, chunks })
-    }
-
-    /// Tries until a replica has confirmed its state. Asks all hosts at once, so that a silent one delays nothing.
-    async fn export_from_any(&self, group: GroupId) -> Result<StateChunks, Failure> {
-        loop {
-            if let Ok(reader) = self.settled_state(group).await {
-                return Ok(chunks_of(reader));
-            }
-            let reached = self.reached_hosts(group)?;
-            let mut asked = JoinSet::new();
-            for host in reached.into_iter().filter(|it| *it != self.store()) {
-                let node = self.clone();
-                asked.spawn(async move { node.ask_on_stream(host, Question::Export(group)).await });
-            }
-            while let Some(answer) = asked.join_next().await {
-                if let Ok(Ok((first, stream))) = answer {
-                    return Ok(receive_state(first, stream));
-                }
-            }
-            sleep(MOVING_CHECK_INTERVAL).await;
-        }
-    }
-
     /// The members that may have a replica, and that this node reaches.
     pub(super) fn reached_hosts(&self, group: GroupId) -> Result<Vec<StoreId>, Failure> {
         let record = self.group_record(group)?.ok_or(refused(KeySpaceRefusal::NotFound))?;
@@ -136,7 +97,7 @@ impl NodeHandle {
         self.confirmed_state(group).await
     }
 
-    /// Closes the stream instead if the state cannot be confirmed.
+    /// For a backup of one key space by release 0.5. Closes the stream instead if the state cannot be confirmed.
     pub(super) async fn send_state(&self, group: GroupId, mut to: InboundStream) -> io::Result<()> {
         let state = self.settled_state(group).await.map_err(io::Error::other)?;
         send_chunks(chunks_of(state), &mut to).await
@@ -149,21 +110,4 @@ pub(super) async fn send_chunks(mut chunks: StateChunks, to: &mut InboundStream)
         timeout(EXPORT_STALL_TIMEOUT, send(to, &chunk.map_err(io::Error::other)?)).await??;
     }
     timeout(EXPORT_STALL_TIMEOUT, send(to, &Bytes::new())).await?
-}
-
-/// Passes on what [`NodeHandle::send_state`] sends, until the receiver is dropped.
-fn receive_state(first: Bytes, mut from: Stream) -> StateChunks {
-    let (sender, chunks) = mpsc::channel(1);
-    tokio::spawn(async move {
-        let mut chunk = first;
-        while !chunk.is_empty() && sender.send(Ok(chunk)).await.is_ok() {
-            let next =
-                timeout(EXPORT_STALL_TIMEOUT, receive(&mut from, REPLICAS_MESSAGE_BYTES_MAX));
-            let Ok(Ok(next)) = next.await else {
-                return drop(sender.send(Err(Failure::Unknown(Unknown::ConnectionLost))).await);
-            };
-            chunk = next;
-        }
-    });
-    chunks
 }

@@ -2,8 +2,8 @@
 
 use super::health::Reports;
 use crate::handle::NodeHandle;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use synod_consensus::GroupId;
 
 /// See the module's documentation.
@@ -24,12 +24,12 @@ impl LocalKeySpaces {
 
     /// Why the ports of these key spaces are not open.
     pub(crate) fn port_problems(&self) -> MutexGuard<'_, BTreeMap<GroupId, String>> {
-        self.port_problems.lock().unwrap_or_else(PoisonError::into_inner)
+        self.port_problems.lock()
     }
 
     /// The groups that this process is filling from backups.
     pub(super) fn restores(&self) -> MutexGuard<'_, BTreeSet<GroupId>> {
-        self.restores.lock().unwrap_or_else(PoisonError::into_inner)
+        self.restores.lock()
     }
 }
 

@@ -34,6 +34,8 @@ pub(crate) enum Question {
     Remove { group: GroupId, room_bytes: u64 },
     /// Hold your proposals back when I say so.
     Barrier,
+    /// Where do your logs end?
+    LogEnds,
 }
 
 pub(super) fn encode_groups<'a>(out: &'a mut Writer, groups: &[GroupId]) -> &'a mut Writer {
@@ -57,6 +59,7 @@ impl Question {
             Self::Sizes(groups) => encode_groups(out.u8(7), groups),
             Self::Remove { group, room_bytes } => out.u8(8).u64(group.0).varint(*room_bytes),
             Self::Barrier => out.u8(9),
+            Self::LogEnds => out.u8(10),
         };
         out.into_bytes()
     }
@@ -76,6 +79,7 @@ impl Question {
             7 => decode_groups(&mut fields).map(Self::Sizes),
             8 => Ok(Self::Remove { group: GroupId(fields.u64()?), room_bytes: fields.varint()? }),
             9 => Ok(Self::Barrier),
+            10 => Ok(Self::LogEnds),
             other => Err(DecodeError::UnknownTag("question about replicas", other.into())),
         }
     }
@@ -125,6 +129,7 @@ impl NodeHandle {
             Question::Report => self.own_report().encode(),
             Question::PortIsFree(port) => vec![u8::from(self.can_listen_on(port).await)].into(),
             Question::Leaders => self.own_leaders().encode(),
+            Question::LogEnds => self.encode_log_ends(),
             Question::Sizes(groups) => self.encode_sizes(&groups),
             Question::Remove { group, room_bytes } => {
                 self.answer_removal(from, group, room_bytes).await
@@ -161,7 +166,8 @@ mod tests {
     /// The bytes of the format's description.
     #[test]
     fn questions_keep_their_format() {
-        let samples: [(_, &[u8]); 9] = [
+        let samples: [(_, &[u8]); 10] = [
+            (Question::LogEnds, b"\x0a"),
             (Question::Barrier, b"\x09"),
             (Question::Report, b"\x01"),
             (Question::PortIsFree(4001), b"\x02\xa1\x1f"),

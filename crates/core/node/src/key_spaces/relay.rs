@@ -9,10 +9,11 @@
 use crate::handle::NodeHandle;
 use crate::limits::{ANSWER_TIMEOUT, INTRODUCTION_BYTES_MAX, STREAMS_WAITING_MAX};
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeSet;
 use std::io;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use synod_access::{Peers, Service};
 use synod_balance::{Balancer, Server};
 use synod_codec::{DecodeError, Reader as Fields, Writer};
@@ -49,7 +50,7 @@ struct Balance {
 
 impl Balance {
     fn lock(&self) -> MutexGuard<'_, Balancer> {
-        self.balancer.lock().unwrap_or_else(PoisonError::into_inner)
+        self.balancer.lock()
     }
 }
 

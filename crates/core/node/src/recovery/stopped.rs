@@ -75,6 +75,12 @@ impl StoppedMember {
         backup_source(&self.record, version, &self.meta, &self.services).map_err(unreadable)
     }
 
+    /// The state of group 0.
+    #[must_use]
+    pub fn meta(&self) -> &Reader {
+        &self.meta
+    }
+
     /// The users and the state of a group; `None` if the member has no replica of it. Ask once for each group.
     ///
     /// # Errors

@@ -1,6 +1,6 @@
 //! A data directory whose restore has not ended.
 //!
-//! Files are written by a node, so the restore runs one without any port. Until it is done, a marker keeps other nodes from
+//! Files and the last records are written by a node, so the restore runs one without any port. Until the files are back, a marker keeps other nodes from
 //! starting in the directory, and so from serving keys that mention files which are not back. The folder with the
 //! downloads from a store has the same effect. It exists from before the first file of the directory until after the last.
 
@@ -140,11 +140,14 @@ impl FirstMember {
             .map_err(RestoreError::Directory)
     }
 
-    /// Starts the member of a directory that waits for its files. Nothing can connect to it.
+    /// Starts the member of a directory whose restore has not ended. Nothing can connect to it.
     ///
     /// # Errors
     /// As [`Node::start`].
-    pub async fn start_for_files(&self, services: &[&'static Service]) -> Result<Node, StartError> {
+    pub async fn start_without_ports(
+        &self,
+        services: &[&'static Service],
+    ) -> Result<Node, StartError> {
         let config = NodeConfig {
             consensus: self.consensus,
             initial_cluster: [(self.name.clone(), self.peer_url.clone())].into(),
@@ -156,20 +159,20 @@ impl FirstMember {
         start_node(config, Vec::new()).await.map_err(failed)
     }
 
-    /// Lets nodes start in the directory, once its files are back and its node has stopped.
+    /// Lets nodes start in the directory, once its files are back and the node without ports has stopped.
     ///
     /// # Errors
     /// The directory is in use, or cannot be written.
-    pub fn finish_files(&self) -> Result<(), RestoreError> {
+    pub fn finish(&self) -> Result<(), RestoreError> {
         let root = &self.data_directory;
         let _lock = DirectoryLock::acquire(root).map_err(RestoreError::Lock)?;
-        self.end_downloads()?;
         let identity = self.identity()?.ok_or_else(|| RestoreError::NotEmpty(root.clone()))?;
         let disk = RealDisk::open(root).map_err(RestoreError::Directory)?;
         // The first start with peers still has to rule out other restores.
         IdentityFile::create(Arc::new(disk), Identity { installed: false, ..identity })
             .map_err(RestoreError::Identity)?;
-        fs::remove_file(root.join(MARKER_FILE))
+        self.end_downloads()?;
+        ignore_absence(fs::remove_file(root.join(MARKER_FILE)))
             .and_then(|()| File::open(root)?.sync_all())
             .map_err(RestoreError::Directory)
     }

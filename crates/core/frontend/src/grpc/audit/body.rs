@@ -3,8 +3,9 @@
 use super::CallMessage;
 use bytes::{Buf, Bytes, BytesMut};
 use http_body::Frame;
+use parking_lot::Mutex;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use tonic::Status;
 use tonic::body::Body;
@@ -27,7 +28,7 @@ impl FirstMessage {
     }
 
     fn add(&self, data: &[u8]) {
-        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut kept = self.0.lock();
         let space = MESSAGE_BYTES_MAX.saturating_sub(kept.len());
         kept.extend_from_slice(&data[..data.len().min(space)]);
     }
@@ -36,7 +37,7 @@ impl FirstMessage {
 impl CallMessage for FirstMessage {
     /// `None` if the message is longer than what is kept.
     fn get(&self) -> Option<Bytes> {
-        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let mut kept = self.0.lock().clone();
         if kept.len() < PREFIX_BYTES {
             return None;
         }
