@@ -65,7 +65,7 @@ pub fn generate_password() -> Result<String, Problem> {
     let mut bytes = [0; GENERATED_PASSWORD_BYTES];
     getrandom::fill(&mut bytes)
         .map_err(|error| Problem::Refused(format!("the system has no random numbers: {error}")))?;
-    Ok(crate::text::hex(&bytes))
+    Ok(hex::encode(bytes))
 }
 
 /// Asks for a new password, twice.

@@ -1,4 +1,6 @@
 //! Durations as etcd's flags have them: `10m`, `1h30m`, `1.5s`, `500ms`. Pure.
+//!
+//! `jiff` refuses some that Go reads, such as `.5s`, `1.5h30m` and `30m1h`.
 
 use std::time::Duration;
 
@@ -61,8 +63,16 @@ mod tests {
 
     #[test]
     fn durations_have_units() {
-        let cases =
-            [("10m", 600_000), ("1h30m", 5_400_000), ("1.5s", 1500), ("500ms", 500), ("0", 0)];
+        let cases = [
+            ("10m", 600_000),
+            ("1h30m", 5_400_000),
+            ("1.5s", 1500),
+            ("500ms", 500),
+            ("0", 0),
+            (".5s", 500),
+            ("1.5h30m", 7_200_000),
+            ("30m1h", 5_400_000),
+        ];
         for (text, milliseconds) in cases {
             assert_eq!(parse_duration(text), Ok(Duration::from_millis(milliseconds)), "{text}");
         }

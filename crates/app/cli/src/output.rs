@@ -3,9 +3,11 @@
 use crate::problem::Problem;
 use clap::ValueEnum;
 use serde_json::Value;
+use std::fmt::Alignment;
 use std::io::{ErrorKind, IsTerminal, Write};
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
+use unicode_width::UnicodeWidthStr;
 
 /// See [`is_for_terminal`]. Like standard output itself, this belongs to the whole process.
 static IS_FOR_TERMINAL: AtomicBool = AtomicBool::new(false);
@@ -128,16 +130,28 @@ pub fn table(columns: &[&str], rows: &[Vec<String>]) -> String {
         return String::new();
     }
     let width = |index: usize| {
-        let cells = rows.iter().filter_map(|row| row.get(index)).map(|cell| cell.chars().count());
-        cells.chain([columns[index].chars().count()]).max().unwrap_or(0)
+        let cells = rows.iter().filter_map(|row| row.get(index)).map(|cell| cell.width());
+        cells.chain([columns[index].width()]).max().unwrap_or(0)
     };
     let widths: Vec<usize> = (0..columns.len()).map(width).collect();
     let headings = columns.iter().map(|heading| heading.to_uppercase()).collect();
     let lines = std::iter::once(&headings).chain(rows).map(|cells: &Vec<String>| {
-        let padded = cells.iter().zip(&widths).map(|(cell, width)| format!("{cell:<width$}"));
+        let padded =
+            cells.iter().zip(&widths).map(|(cell, width)| pad(cell, *width, Alignment::Left));
         padded.collect::<Vec<_>>().join("  ").trim_end().to_owned() + "\n"
     });
     lines.collect()
+}
+
+/// Adds spaces until a text takes `width` columns of a terminal, where a Chinese character takes two and an accent none.
+pub fn pad(text: &str, width: usize, alignment: Alignment) -> String {
+    let spaces = width.saturating_sub(text.width());
+    let before = match alignment {
+        Alignment::Left => 0,
+        Alignment::Center => spaces / 2,
+        Alignment::Right => spaces,
+    };
+    [&" ".repeat(before), text, &" ".repeat(spaces - before)].concat()
 }
 
 #[cfg(test)]
@@ -151,6 +165,12 @@ mod tests {
         let expected = "KEY         VALUE\na           long value\nlonger key  b\n";
         assert_eq!(table(&["key", "value"], &rows), expected);
         assert_eq!(table(&["key", "value"], &[vec!["a".into()]]), "KEY  VALUE\na\n");
+    }
+
+    #[test]
+    fn wide_characters_and_accents_keep_the_columns_aligned() {
+        let rows = ["北京", "e\u{301}"].map(|key| vec![key.to_owned(), "1".to_owned()]);
+        assert_eq!(table(&["k", "v"], &rows), "K     V\n北京  1\ne\u{301}     1\n");
     }
 
     #[test]

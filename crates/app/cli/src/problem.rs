@@ -5,6 +5,7 @@ use serde_json::json;
 use std::fmt;
 use std::process::ExitCode;
 use synod_client::{Fate, Kind};
+use synod_contract::refusals::explain;
 use tonic::{Code, Status};
 
 /// Help text of the whole program.
@@ -16,42 +17,6 @@ Exit codes of the client commands:
   3  no member was available; nothing was written
   4  the outcome is unknown: the write may or may not have been done. Check before you retry
   5  refused: nothing was written; the message says why";
-
-/// What to do about errors of users and rights. The texts are etcd's.
-const ADVICE: [(&str, &str); 5] = [
-    ("user name is empty", "this needs a user: give its name with --user NAME"),
-    (
-        "root user does not exist",
-        "there is no user `root`, who could disable it again: `synod user add root`, then `synod user \
-         grant-role root root`",
-    ),
-    (
-        "root user does not have root role",
-        "the user `root` lacks the role `root`: `synod user grant-role root root`",
-    ),
-    (
-        "invalid auth management",
-        "this would lock out every administrator, or the end of the keys is before their beginning",
-    ),
-    (
-        "permission denied",
-        "permission denied: the user has no right to this. `synod user get NAME` and `synod role get ROLE` \
-         show what it has",
-    ),
-];
-
-/// Says what an error means, if etcd's text does not.
-fn explain(message: &str) -> String {
-    // A watch ends with the text of a whole error.
-    let text =
-        message.strip_prefix("rpc error: code = ").and_then(|rest| rest.split_once(" desc = "));
-    let text = text.map_or(message, |(_, text)| text);
-    // The command prints its own name.
-    let text = text.strip_prefix("synod: ").unwrap_or(text);
-    let known = text.strip_prefix("etcdserver: ");
-    let advice = known.and_then(|known| ADVICE.iter().find(|(error, _)| *error == known));
-    advice.map_or(text, |(_, advice)| advice).to_owned()
-}
 
 /// Why a command failed.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -215,19 +180,5 @@ impl fmt::Display for Problem {
             Self::Incomplete(text) => write!(f, "{text}. What was done stays"),
             Self::Refused(text) => write!(f, "refused, and nothing was written: {text}"),
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn errors_of_rights_say_what_to_do() {
-        let raw = "rpc error: code = InvalidArgument desc = etcdserver: user name is empty";
-        for message in [raw, "etcdserver: user name is empty"] {
-            assert!(explain(message).contains("--user NAME"));
-        }
-        assert_eq!(explain("etcdserver: key not found"), "etcdserver: key not found");
     }
 }

@@ -10,12 +10,8 @@ pub fn bytes(argument: &str, hex: bool) -> Result<Vec<u8>, Problem> {
 }
 
 fn from_hex(argument: &str) -> Result<Vec<u8>, Problem> {
-    let wrong = || Problem::Usage(format!("`{argument}` is not an even number of hex digits"));
-    if !argument.is_ascii() || !argument.len().is_multiple_of(2) {
-        return Err(wrong());
-    }
-    let pairs = (0..argument.len()).step_by(2).map(|at| &argument[at..at + 2]);
-    pairs.map(|pair| u8::from_str_radix(pair, 16).map_err(|_| wrong())).collect()
+    hex::decode(argument)
+        .map_err(|_| Problem::Usage(format!("`{argument}` is not an even number of hex digits")))
 }
 
 /// Returns bytes as text, with unprintable ones escaped.
@@ -41,13 +37,8 @@ pub fn readable(bytes: &[u8]) -> String {
 pub fn put(object: &mut Map<String, Value>, name: &str, bytes: &[u8]) {
     match std::str::from_utf8(bytes) {
         Ok(text) => object.insert(name.to_owned(), Value::from(text)),
-        Err(_) => object.insert(format!("{name}_hex"), Value::from(hex(bytes))),
+        Err(_) => object.insert(format!("{name}_hex"), Value::from(hex::encode(bytes))),
     };
-}
-
-/// Returns lower-case hexadecimal with two digits per byte.
-pub fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// Parses the hexadecimal id of a lease or member, as etcd's tools write it.
@@ -87,7 +78,7 @@ mod tests {
     #[test]
     fn what_is_not_text_survives_in_hexadecimal() {
         let bytes = [0x66, 0xff, 0x00];
-        assert_eq!(from_hex(&hex(&bytes)).unwrap(), bytes);
+        assert_eq!(from_hex(&hex::encode(bytes)).unwrap(), bytes);
         assert_eq!(readable(&bytes), "f\\xff\\u{0}");
         assert!(from_hex("abc").is_err());
         assert!(from_hex("zz").is_err());

@@ -39,9 +39,9 @@ Example:
 
 /// Notes for the help of `synod member replace`.
 const REPLACE_HELP: &str = "\
-Removes the member permanently, and adds one with the same name and peer URLs. Then start the node
-with an empty data directory and --initial-cluster-state existing. If chunks/ of the old directory
-is intact, leave it there.
+Removes the member permanently, and adds one with the same name and peer URLs. Then empty its data
+directory; if chunks/ is intact, leave it there. In a cluster of `synod init`, go on with `synod member
+invite` and `synod join`. In any other, start the node with --initial-cluster-state existing.
 
 Example:
   synod member replace n2";

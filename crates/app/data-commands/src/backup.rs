@@ -1,12 +1,10 @@
 //! `synod backup`.
 
 mod create;
-mod export;
 mod location;
 mod master_secret;
 mod restore;
 mod schedule;
-mod upload;
 
 use clap::Subcommand;
 use create::Create;
@@ -17,7 +15,7 @@ use std::num::NonZero;
 use std::path::PathBuf;
 use synod_backup::repository::{RecoveryKey, Store};
 use synod_backup::{BackupDirectory, BackupError, FilesPart, Manifest, Part, Removed, Verifier};
-use synod_catalog::Service;
+use synod_catalog::{Service, Skipped};
 use synod_cli::Global;
 use synod_cli::connection::Cluster;
 use synod_cli::output::Report;
@@ -26,7 +24,8 @@ use synod_cli::problem::Problem;
 /// Notes for the help of `synod backup remove`.
 const REMOVE_HELP: &str = "\
 Backups of each cluster and of each single key space are counted separately. The last intact backup
-of a cluster, of its files, or of a key space always stays; to remove it, delete its .backup file.
+of a cluster, of its files, of a key space, or with a recovery key always stays; to remove it,
+delete its .backup file.
 
 Example:
   synod backup remove /mnt/backups --keep 30";
@@ -34,9 +33,8 @@ Example:
 /// Notes for the help of `synod backup verify`.
 const VERIFY_HELP: &str = "\
 Exit code 1 if anything is damaged or missing, also a key space or an object that a backup lacks.
-In a directory, `sha256sum --check NAME.backup` checks the data without Synod; use
-NAME.manifest where there is one. That leaves out the bytes of objects in file-data/, whose names
-begin with their SHA-256.";
+A directory needs no recovery key; if you give one, it must open each encrypted backup. There,
+`sha256sum --check NAME.backup` also checks a backup without Synod.";
 
 /// Subcommands of `synod backup`.
 #[derive(Subcommand, Clone, Debug)]
@@ -50,7 +48,7 @@ pub enum Backup {
     Run,
     /// End the scheduled backups; the store keeps those that it has
     Unschedule,
-    /// Print a new recovery key, for `schedule --recovery-key-file`; needs no cluster
+    /// Print a new recovery key, for --recovery-key-file of `schedule` and `create`; needs no cluster
     NewKey,
     /// Back up everything that the cluster stores to a directory, once
     #[command(after_help = create::HELP)]
@@ -90,7 +88,7 @@ pub enum Backup {
     /// Restore a new scheduled backup into a directory, compare it with the cluster, and delete it again
     #[command(after_help = restore::REHEARSE_HELP)]
     Rehearse(Box<Rehearse>),
-    /// Say that a restored cluster is the live one, so that its sagas call their services
+    /// Say that a restored cluster is the live one, so that it sends alerts and its sagas call their services
     ConfirmLive,
 }
 
@@ -115,8 +113,8 @@ impl Backup {
             Self::List { location: Location::Store(bucket), store } => {
                 list_points(&store.open(&bucket)?)
             }
-            Self::Verify { location: Location::Local(path), backup, .. } => {
-                verify(&BackupDirectory::at(path), backup)
+            Self::Verify { location: Location::Local(path), backup, store } => {
+                verify(&store.directory(&path)?, backup)
             }
             Self::Verify { location: Location::Store(bucket), backup, store } => {
                 verify_points(&store.open(&bucket)?, &store.needed_key()?, backup)
@@ -136,7 +134,7 @@ fn refused(error: BackupError) -> Problem {
 
 fn list(directory: &BackupDirectory) -> Result<Report, Problem> {
     let names = directory.list().map_err(refused)?;
-    let opened = |name: &String| directory.open(name).map(|backup| backup.manifest().clone());
+    let opened = |name: &String| directory.manifest(name);
     let found: Vec<_> = names.iter().map(|name| (name, opened(name))).collect();
     let mut rows: Vec<Vec<String>> =
         found.iter().map(|(name, manifest)| row(name, manifest)).collect();
@@ -161,6 +159,9 @@ fn list(directory: &BackupDirectory) -> Result<Report, Problem> {
                 "missing": missing(manifest),
                 "files": files_json(manifest),
                 "one_moment": manifest.is_one_moment,
+                "recovery_key_id": key_id(manifest),
+                "skipped_buckets": manifest.skipped_buckets(),
+                "skipped_topics": manifest.skipped_topics,
             }),
         ),
         Err(error) => json!({ "backup": name, "problem": error.to_string() }),
@@ -227,12 +228,6 @@ fn files_json(manifest: &Manifest) -> Value {
     json
 }
 
-/// The name of the object with this key in a backup, quoted for a terminal.
-fn file_name(key: &[u8]) -> String {
-    let name = synod_files_server::Saved::name_in(key).map(|name| name.to_string());
-    format!("{:?}", name.unwrap_or_default())
-}
-
 /// What a backup is of, for people.
 fn origin(manifest: &Manifest) -> String {
     match manifest.origin() {
@@ -286,14 +281,62 @@ fn verify(directory: &BackupDirectory, only: Option<String>) -> Result<Report, P
         directory.newest_cluster().map_err(refused)?;
     }
     let mut verifier = Verifier::default();
-    let mut problems_of = |name: &str| match directory.open(name) {
-        Ok(backup) => {
-            let damage = verifier.verify(&backup);
-            damage.iter().map(ToString::to_string).chain(lacks(backup.manifest())).collect()
+    let mut problems_of = |name: &str| {
+        let mut damage = verifier.verify(directory, name);
+        // If there is a key, it must open the backup.
+        if damage.is_empty() {
+            let error = directory.open(name).err();
+            damage.extend(error.filter(|error| !matches!(error, BackupError::NeedsKey { .. })));
         }
-        Err(error) => vec![error.to_string()],
+        let mut problems: Vec<_> = damage.iter().map(ToString::to_string).collect();
+        problems.extend(directory.manifest(name).iter().flat_map(lacks));
+        problems
     };
-    Ok(verified(names.into_iter().map(|name| (name.clone(), problems_of(&name)))))
+    let report = verified(names.iter().map(|name| (name.clone(), problems_of(name))));
+    let manifests = names.iter().filter_map(|name| Some((name, directory.manifest(name).ok()?)));
+    // The newest one of the cluster, or else the newest.
+    if let Some((name, manifest)) = manifests.max_by_key(|(_, it)| it.origin().is_cluster()) {
+        describe_skipped(name, &manifest);
+        describe_encryption(name, &manifest);
+    }
+    Ok(report)
+}
+
+/// Tells the operator which contents a backup leaves out on request.
+fn describe_skipped(name: &str, manifest: &Manifest) {
+    for (what, names, setting) in [
+        ("objects of these buckets", manifest.skipped_buckets(), Skipped::BUCKETS),
+        ("messages of these topics", &manifest.skipped_topics, Skipped::TOPICS),
+    ] {
+        if !names.is_empty() {
+            eprintln!(
+                "by the setting {setting}, {name} leaves out the {what}: {}",
+                names.join(", ")
+            );
+        }
+    }
+}
+
+fn key_id(manifest: &Manifest) -> Option<String> {
+    manifest.key_id().map(|id| format!("{id:016x}"))
+}
+
+/// Tells the operator what a restore needs besides a backup in a directory.
+fn describe_encryption(name: &str, manifest: &Manifest) {
+    match key_id(manifest) {
+        Some(id) => eprintln!(
+            "{name} is encrypted, and its restore needs the recovery key with the id {id}. Keep that key outside the cluster"
+        ),
+        None if manifest.origin().is_cluster() => eprintln!(
+            "{name} is not encrypted, so it leaves out the cluster's secrets: those of access keys, encrypted objects, \
+             alerts and CAs. To include them, give `synod backup create` a key of `synod backup new-key` with \
+             --recovery-key-file"
+        ),
+        None => eprintln!(
+            "{name} is not encrypted. To encrypt backups, give `synod backup create` a key of `synod backup new-key` with \
+             --recovery-key-file"
+        ),
+    }
 }
 
 fn list_points(store: &Store) -> Result<Report, Problem> {

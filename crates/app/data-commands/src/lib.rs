@@ -12,9 +12,9 @@
 extern crate synod_cli;
 
 mod backup;
-mod etcd_data;
 mod import;
 mod joining;
+mod owner;
 pub mod recover;
 mod root_reset;
 

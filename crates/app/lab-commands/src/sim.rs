@@ -3,9 +3,9 @@
 mod total;
 
 use clap::Args;
+use parking_lot::Mutex;
 use std::ops::Range;
 use std::process::ExitCode;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 use synod_consensus::Protocol;
@@ -134,7 +134,7 @@ pub fn run(flags: &SimFlags) -> ExitCode {
             scope.spawn(|| plan.work(&next, &total));
         }
     });
-    let total = total.into_inner().expect("no worker panics while it counts");
+    let total = total.into_inner();
     println!("{}", total.summary(plan.started.elapsed()));
     ExitCode::from(u8::from(total.broken > 0))
 }
@@ -247,7 +247,7 @@ impl Plan {
                 return;
             }
             let add = |report, protocol| {
-                let mut total = total.lock().expect("no worker panics while it counts");
+                let mut total = total.lock();
                 total.add(&report, protocol, &self.flags());
             };
             if self.files {

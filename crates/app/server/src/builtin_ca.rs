@@ -11,9 +11,10 @@ use std::sync::Arc;
 use synod_access::{Audit, Backend};
 use synod_cli::ports::without_scheme;
 use synod_consensus::{GroupId, Protocol};
+use synod_files_server::MasterKeys;
 use synod_frontend::Frontend;
 use synod_node::{NodeConfig, NodeHandle};
-use synod_setup::{Renewer, Setup};
+use synod_setup::{FilesKeys, Renewer, Setup};
 use tokio::time::sleep;
 use tracing::warn;
 
@@ -47,7 +48,11 @@ impl BuiltinCa {
     }
 
     /// Adds the calls and metrics to `frontend`. Returns the task that renews the certificates.
-    pub(crate) fn install(self, frontend: &mut Frontend) -> impl Future<Output = ()> + use<> {
+    pub(crate) fn install(
+        self,
+        frontend: &mut Frontend,
+        master_keys: &MasterKeys,
+    ) -> impl Future<Output = ()> + use<> {
         let Self { renewer, tls, client_address, peer_address, consensus } = self;
         let meta = frontend.as_node().in_group(GroupId::META);
         frontend.extensions.insert(Setup {
@@ -55,6 +60,7 @@ impl BuiltinCa {
             client_address,
             peer_address,
             consensus,
+            files_keys: FilesKeys(master_keys.reveal()),
         });
         let measured = Arc::clone(&renewer);
         frontend.metrics.add_families(move |text| measured.write_metrics(text));

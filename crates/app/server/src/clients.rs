@@ -126,7 +126,7 @@ pub(crate) async fn serve_clients(
         Frontend { origins, metrics, ..Frontend::new(access_control, closing.into()) };
     compute.install(&mut frontend);
     if let Some(builtin_ca) = ports.builtin_ca {
-        tasks.spawn(builtin_ca.install(&mut frontend));
+        tasks.spawn(builtin_ca.install(&mut frontend, files.master_keys()));
     }
     if let Some(tls) = ports.sagas.tls.clone() {
         tasks.spawn(tls.watch_files("sagas"));

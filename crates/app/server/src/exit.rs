@@ -43,6 +43,7 @@ pub fn of_start_error(error: &StartError) -> Exit {
         | StartErrorCause::NothingToContinue
         | StartErrorCause::MajorityAnswers(_)
         | StartErrorCause::KeySpaceElsewhere(_)
+        | StartErrorCause::WritesWouldBeLost(_)
         | StartErrorCause::KeySpacesWouldBeLost(_)
         | StartErrorCause::ServiceWouldBeLost(_)
         | StartErrorCause::NoMessagesToContinue

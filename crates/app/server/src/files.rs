@@ -43,7 +43,7 @@ pub(crate) struct FilesFlags {
     files_retention_max: Option<Duration>,
 
     /// The master key for encrypted objects, as `openssl rand -hex 32` prints it. The same on
-    /// every node, and outside the data directory. Keep a copy: only scheduled backups have it
+    /// every node, and outside the data directory. Keep a copy: only encrypted backups have it
     #[arg(long, value_name = "FILE")]
     pub(crate) files_key_file: Option<PathBuf>,
 }

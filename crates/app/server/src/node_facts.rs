@@ -13,7 +13,6 @@ pub(crate) fn node_facts(plan: &Plan, tls: &PortTls, advertised: &ProtocolPorts)
         settings: settings(plan, tls),
         flags: plan.applied.flags.clone(),
         ports: advertised.ports.clone(),
-        has_files_key: plan.has_files_key(),
     }
 }
 

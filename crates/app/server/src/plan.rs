@@ -142,9 +142,9 @@ impl Plan {
         &self.name
     }
 
-    /// Whether the node has a master key for encrypted objects.
-    pub fn has_files_key(&self) -> bool {
-        self.files.files_key_file.is_some()
+    /// The file with the node's master keys for encrypted objects.
+    pub fn files_key_file(&self) -> Option<&std::path::Path> {
+        self.files.files_key_file.as_deref()
     }
 
     /// The first URL that the node advertises to clients.

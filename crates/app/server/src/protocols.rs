@@ -100,7 +100,7 @@ pub(crate) struct ProtocolFlags {
     #[arg(value_parser = value_parser!(u64).range(1..))]
     pub(crate) table_split_bytes: u64,
 
-    /// URLs to serve SQL on, read-only, with PostgreSQL's protocol; needs the compute engine
+    /// URLs to serve SQL queries and views on, with PostgreSQL's protocol; needs the compute engine
     #[arg(long, value_delimiter = ',', value_name = "URLS")]
     listen_postgres_urls: Vec<String>,
 

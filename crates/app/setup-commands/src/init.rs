@@ -4,9 +4,8 @@ use crate::directories::Directories;
 use crate::launch::{anonymous, launch};
 use crate::machine::{NodeFlags, parse_setting};
 use crate::progress::Task;
-use crate::{Machine, Summary, incomplete, install};
+use crate::{Machine, Summary, TOKEN_LIFETIME, incomplete, install};
 use clap::{Args, value_parser};
-use std::time::Duration;
 use synod_api::synod::backup::v1::SetScheduleRequest;
 use synod_api::synod::backup::v1::scheduled_backups_client::ScheduledBackupsClient;
 use synod_backup::repository::RecoveryKey;
@@ -32,9 +31,6 @@ A directory with data is refused. If the command is interrupted, repeat it.
 Example:
   sudo synod init
   sudo synod join TOKEN        # on each other machine";
-
-/// Long enough to log in to the other machines.
-const TOKEN_LIFETIME: Duration = Duration::from_secs(3600);
 
 /// Arguments of the command.
 #[derive(Args, Clone, Debug)]
@@ -134,11 +130,7 @@ impl Init {
         }
         if self.nodes > 1 {
             let invite = Invite { uses: self.nodes - 1, expires: TOKEN_LIFETIME, learner: false };
-            summary.add("token", invite.token(cluster).await?);
-            summary.advise(format!(
-                "Run `sudo synod join TOKEN` on each other machine. The token admits {} within an hour.",
-                invite.uses
-            ));
+            summary.add_token(invite.token(cluster).await?, invite.uses);
         }
         Ok(())
     }

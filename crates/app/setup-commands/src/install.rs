@@ -7,6 +7,7 @@ use std::os::unix::fs::{PermissionsExt, lchown};
 use std::path::{Path, PathBuf};
 use synod_auth::ROOT;
 use synod_cli::problem::Problem;
+use synod_server::read_master_keys;
 use synod_setup::{CA_FILE, ENDPOINTS_FILE, PRIVATE, PUBLIC, replace_file};
 use walkdir::WalkDir;
 
@@ -89,7 +90,7 @@ fn hand_over(machine: &Machine, Account { user, group }: Account) -> Result<(), 
 }
 
 impl Machine {
-    /// Where a restore writes the master keys of encrypted objects. Creates its directory.
+    /// Where the master keys of encrypted objects go by default. Creates its directory.
     pub fn files_key_file(&self) -> Result<PathBuf, Problem> {
         create_directory(&self.directories.config, PUBLIC_DIRECTORY_MODE)?;
         Ok(self.directories.config.join("files.key"))
@@ -102,6 +103,41 @@ impl Machine {
         self.directories
             .service_account()
             .map_or(Ok(()), |it| change_owner(&file, Some(it.user), None))
+    }
+
+    /// Writes the cluster's master keys to the file that the configuration names, or else to the default one. A file that exists
+    /// stays as it is.
+    pub(crate) fn take_files_keys(&mut self, keys: &str) -> Result<(), Problem> {
+        let named = self.plan.files_key_file().map(Path::to_owned);
+        let file = named.clone().map_or_else(|| self.files_key_file(), Ok)?;
+        if std::path::absolute(&file).map_err(incomplete)?.starts_with(&self.directories.data) {
+            let file = file.display();
+            return Err(incomplete(format!(
+                "files-key-file {file} lies in the data directory, beside the objects that it protects: repeat the command with another file"
+            )));
+        }
+        if file.exists() {
+            self.warn_of_missing_keys(&file, keys);
+            if named.is_some() {
+                return Ok(());
+            }
+        } else {
+            file.parent()
+                .map_or(Ok(()), |parent| create_directory(parent, PUBLIC_DIRECTORY_MODE))?;
+            write(&file, keys, PRIVATE)?;
+        }
+        self.use_files_keys(&file)
+    }
+
+    fn warn_of_missing_keys(&self, file: &Path, keys: &str) {
+        let own = read_master_keys(file, &self.directories.data).unwrap_or_default().reveal();
+        if !keys.lines().all(|key| own.contains(key)) {
+            eprintln!(
+                "WARNING: {} exists, but lacks a master key of the cluster, so this node cannot read some encrypted objects. \
+                 Replace it with the file of another member, and restart the node",
+                file.display()
+            );
+        }
     }
 }
 

@@ -21,8 +21,10 @@ use tempfile::NamedTempFile;
 
 /// Notes for the help.
 pub const HELP: &str = "\
-Verifies the cluster against the token, gets certificates and settings from it, writes the node's
-configuration and a profile for client commands, and starts the node. It votes once it has caught up.
+Verifies the cluster against the token, and gets certificates, settings and the master key of encrypted
+objects from it. Writes the node's configuration and a profile for client commands, and starts the
+node. It votes once it has caught up.
+
 A directory with data is refused. If the command is interrupted, repeat it.
 
 Example:
@@ -31,7 +33,7 @@ Example:
 /// Arguments of the command.
 #[derive(Args, Clone, Debug)]
 pub struct Join {
-    /// The token of `synod init` or `synod member invite`. Without it, or with `-`, it is read from
+    /// The token of `synod init`, `synod backup restore` or `synod member invite`. Without it, or with `-`, it is read from
     /// standard input, where other users of the machine cannot see it
     token: Option<String>,
 
@@ -77,21 +79,17 @@ impl Join {
             Task::Join.end(directories)?;
         }
         let enrolled = enrolled?;
-        let machine = machine.with_shared(&enrolled.settings)?;
+        let mut machine = machine.with_shared(&enrolled.settings)?;
+        if !enrolled.files_keys.is_empty() {
+            machine.take_files_keys(&enrolled.files_keys)?;
+            machine = machine.with_shared(&enrolled.settings)?;
+        }
         pki.save_identity(Port::Clients, &enrolled.client_certificate, &key).map_err(incomplete)?;
         pki.save_identity(Port::Peers, &enrolled.peer_certificate, &key).map_err(incomplete)?;
         install::write(&pki.peer_authorities(), &enrolled.peer_authorities, PRIVATE)?;
         let settings = Settings::of_lines(&enrolled.shared_settings);
         SettingsFile::copy_in(&directories.data).write(&settings).map_err(incomplete)?;
         install::configure(&machine, &enrolled.client_authorities)?;
-        if enrolled.has_files_key && !machine.plan.has_files_key() {
-            eprintln!(
-                "warning: the inviting member has a master key for encrypted objects, and this node has none, so it cannot \
-                 read or write them. Copy the key file to this machine, add `files-key-file = \"FILE\"` to {}, and restart \
-                 the node",
-                directories.config_file().display()
-            );
-        }
         Ok(machine)
     }
 

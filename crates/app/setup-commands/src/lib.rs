@@ -28,7 +28,7 @@ pub mod restore;
 mod summary;
 
 pub use machine::{Machine, MachineFlags};
-pub use summary::Summary;
+pub use summary::{Summary, TOKEN_LIFETIME};
 
 use std::fmt::Display;
 use synod_cli::problem::Problem;

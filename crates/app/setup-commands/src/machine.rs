@@ -6,6 +6,7 @@ use clap::Args;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
+use synod_cli::ports::without_scheme;
 use synod_cli::problem::Problem;
 use synod_cli::profile::DIRECTORY_VARIABLE;
 use synod_cli::settings_file;
@@ -95,7 +96,7 @@ impl NodeFlags {
 }
 
 impl MachineFlags {
-    /// The first step of a [restore](crate::restore): fills in the defaults of `synod init`. The caller checks the data directory.
+    /// The first step of a [restore](crate::restore): fills in the defaults of `synod init`. The caller checks the data directory and the disks.
     ///
     /// # Errors
     /// The machine has a configuration, its address is not clear, or a port is taken.
@@ -106,9 +107,7 @@ impl MachineFlags {
     ) -> Result<Machine, Problem> {
         let directories = Directories::of(self.config_dir.clone(), data_dir)?;
         progress::check_unconfigured(&directories, None)?;
-        let machine = Machine::new(self, name, directories, &[])?;
-        machine.check_disks(false)?;
-        Ok(machine)
+        Machine::new(self, name, directories, &[])
     }
 }
 
@@ -141,7 +140,9 @@ impl Machine {
         let flags = MachineFlags { address: Some(host), ..flags.clone() };
         let machine = Self::of_config(flags, directories, config)?;
         check_ports(&machine.plan).map_err(|text| {
-            Problem::Refused(format!("{text}. Here, write that as --set FLAG=URL"))
+            Problem::Refused(format!(
+                "{text}. Here, write that as --set FLAG=URL, or correct --address"
+            ))
         })?;
         Ok(machine)
     }
@@ -191,6 +192,16 @@ impl Machine {
     /// Where other nodes reach the node.
     pub fn peer_url(&self) -> String {
         self.plan.peer_url()
+    }
+
+    /// The node's disks for files.
+    pub fn disks(&self) -> &[PathBuf] {
+        self.plan.disks()
+    }
+
+    /// Where clients reach the node, as `HOST:PORT`.
+    pub fn client_address(&self) -> String {
+        without_scheme(&self.plan.client_url()).to_owned()
     }
 
     pub(crate) fn client_host(&self) -> String {

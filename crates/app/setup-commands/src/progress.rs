@@ -82,7 +82,8 @@ pub(crate) fn check_unconfigured(
     let mut files = [directories.config_file(), directories.profile()].into_iter().chain(other);
     files.find(|file| file.exists()).map_or(Ok(()), |file| {
         Err(Problem::Refused(format!(
-            "{} exists, so this machine was set up before: move {} away, or choose another --config-dir",
+            "{} exists, so this machine was set up before. If a restore did that and was interrupted, start its node unless it runs, \
+             and go on with `synod member invite`. Otherwise move {} away, or choose another --config-dir",
             file.display(),
             directories.config.display()
         )))

@@ -1,8 +1,9 @@
 //! Sets a machine up as the first member of a restored cluster:
 //!
-//! 1. [`MachineFlags::resolve`](crate::MachineFlags::resolve) gives the node's name, data directory and peer URL.
-//! 2. The caller restores the data directory, with the users.
-//! 3. [`finish`] does the rest of what `synod init` does. The node writes the CAs back to group 0 at its first start.
+//! 1. [`MachineFlags::resolve`](crate::MachineFlags::resolve) checks the machine.
+//! 2. [`RestoredMachine::new`] adds the CAs and settings of the backup.
+//! 3. The caller restores the data directory, with the users.
+//! 4. [`RestoredMachine::finish`] does the rest of what `synod init` does. The node writes the CAs back to group 0 at its first start.
 
 use crate::install::{self, PRIVATE_DIRECTORY};
 use crate::launch::launch;
@@ -37,11 +38,10 @@ impl SavedSetup {
         Ok(Self { record: record.map_err(incomplete)? })
     }
 
-    /// Whether the restored cluster would call services that the operator has not named for this machine.
+    /// Whether the configuration of every node names services for sagas.
     #[must_use]
-    pub fn passes_on_outside_addresses(&self, flags: &crate::MachineFlags) -> bool {
-        let names_services = |setting: &String| setting.starts_with("saga-urls=");
-        self.record.settings.iter().any(names_services) && flags.saga_urls().is_none()
+    pub fn has_saga_urls(&self) -> bool {
+        self.record.settings.iter().any(|setting| setting.starts_with("saga-urls="))
     }
 
     /// Reads the records that the cluster had below `setup/`, with their whole keys. Returns `None` if it had no built-in CAs.
@@ -58,38 +58,62 @@ impl SavedSetup {
     }
 }
 
-/// Writes `pki/`, the configuration and the profile, and starts the node unless `--no-start` is set. The caller must have
-/// closed the data directory.
-///
-/// Clients keep their CA file, unless that CA may not sign for this machine. The cluster then gets a new one, and the summary says so.
-pub fn finish<'a>(
-    machine: &'a Machine,
-    SavedSetup { record: saved }: SavedSetup,
-    global: &'a Global,
-) -> Pin<Box<dyn Future<Output = Result<Summary, Problem>> + 'a>> {
-    Box::pin(async move {
+/// A machine with the configuration and the CAs that it will have.
+#[derive(Debug)]
+pub struct RestoredMachine {
+    /// The machine.
+    pub machine: Machine,
+    /// The CAs and settings of the new cluster.
+    pub record: ClusterRecord,
+    keeps_ca: bool,
+}
+
+impl RestoredMachine {
+    /// Clients keep their CA file, unless that CA may not sign for this machine. The cluster then gets a new one. Writes nothing.
+    ///
+    /// # Errors
+    /// The saved settings do not fit the machine.
+    pub fn new(
+        machine: &Machine,
+        SavedSetup { record: saved }: SavedSetup,
+    ) -> Result<Self, Problem> {
         let host = machine.client_host();
         let keeps_ca = saved.signing(Port::Clients).names.permits(&host);
         let now = Moment::now().seconds;
         let record = if keeps_ca { saved.restored(now) } else { widened(saved, &host, now) };
-        let mut record = record.map_err(incomplete)?;
+        let mut record = record.map_err(|error| Problem::Refused(error.to_string()))?;
         // The data directory has the protocol, which the restore may have changed.
         record.settings.retain(|setting| !setting.starts_with("consensus="));
-        let machine = machine.with_shared(&record.settings)?;
-        let pki = machine.directories.pki();
-        install::create_directory(pki.path(), PRIVATE_DIRECTORY)?;
-        pki.save_mirror(&record).map_err(incomplete)?;
-        install::configure(&machine, &record.trusted(Port::Clients).concat())?;
-        let mut summary = launch(&machine, global).await?;
-        if !keeps_ca {
-            summary.advise(format!(
-                "The old CA may not sign for {host}, so clients need the new CA file. If the other machines\n\
-                 have new addresses too, permit them first with `synod ca rotate --names`."
-            ));
-        }
-        summary.advise("Root's password is the old one. `synod member invite` prints a token for other machines.");
-        Ok(summary)
-    })
+        let machine = machine.with_shared(&record.settings);
+        let machine = machine.map_err(|problem| Problem::Refused(problem.reason().to_owned()))?;
+        Ok(Self { machine, record, keeps_ca })
+    }
+
+    /// Writes `pki/`, the configuration and the profile, and starts the node unless `--no-start` is set. The caller must have
+    /// closed the data directory.
+    #[must_use]
+    pub fn finish<'a>(
+        &'a self,
+        global: &'a Global,
+    ) -> Pin<Box<dyn Future<Output = Result<Summary, Problem>> + 'a>> {
+        let Self { machine, record, keeps_ca } = self;
+        Box::pin(async move {
+            let pki = machine.directories.pki();
+            install::create_directory(pki.path(), PRIVATE_DIRECTORY)?;
+            pki.save_mirror(record).map_err(incomplete)?;
+            install::configure(machine, &record.trusted(Port::Clients).concat())?;
+            let mut summary = launch(machine, global).await?;
+            if !keeps_ca {
+                summary.advise(format!(
+                    "The old CA may not sign for {}, so clients need the new CA file. If the other machines\n\
+                     have new addresses too, permit them first with `synod ca rotate --names`, and invite them anew.",
+                    machine.client_host()
+                ));
+            }
+            summary.advise("Root's password is the old one.");
+            Ok(summary)
+        })
+    }
 }
 
 /// New CAs, which may also sign for `host`.

@@ -1,7 +1,11 @@
 //! What the commands print.
 
 use std::fmt::Display;
+use std::time::Duration;
 use synod_cli::output::Report;
+
+/// The lifetime of the token in a summary: long enough to log in to the other machines.
+pub const TOKEN_LIFETIME: Duration = Duration::from_secs(3600);
 
 /// Named values, followed by advice.
 #[derive(Default)]
@@ -14,6 +18,12 @@ impl Summary {
     /// Adds a line. In JSON, the label `CA file` is the key `ca_file`.
     pub fn add(&mut self, label: &'static str, value: impl Display) {
         self.values.push((label, value.to_string()));
+    }
+
+    /// Adds a token that admits so many machines within [`TOKEN_LIFETIME`].
+    pub fn add_token(&mut self, token: impl Display, uses: u32) {
+        self.add("token", token);
+        self.advise(format!("Run `sudo synod join TOKEN` on each other machine. The token admits {uses} within an hour."));
     }
 
     /// Adds a paragraph for people.

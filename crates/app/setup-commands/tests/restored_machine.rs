@@ -7,7 +7,7 @@ use std::fs;
 use synod_cli::Global;
 use synod_setup::{CLUSTER_KEY, ClusterRecord, Moment, NameConstraints, Pki, Port};
 use synod_setup_commands::MachineFlags;
-use synod_setup_commands::restore::{SavedSetup, finish};
+use synod_setup_commands::restore::{RestoredMachine, SavedSetup};
 
 #[derive(Parser)]
 struct Line {
@@ -34,7 +34,8 @@ async fn restore_at(host: &str) -> (ClusterRecord, ClusterRecord, String) {
     let saved = SavedSetup::of_records(&[(CLUSTER_KEY, serde_json::to_vec(&old).unwrap())]);
 
     let resolved = machine.resolve(None, None).unwrap();
-    let summary = finish(&resolved, saved.unwrap().unwrap(), &global).await.unwrap();
+    let restored = RestoredMachine::new(&resolved, saved.unwrap().unwrap()).unwrap();
+    let summary = restored.finish(&global).await.unwrap();
 
     let new = Pki::of(resolved.data_directory()).mirror().unwrap().unwrap();
     let read = |name| fs::read_to_string(directory.path().join(name)).unwrap();

@@ -21,7 +21,6 @@ mod undelete;
 mod upload;
 mod uploads;
 
-pub use abandon_restore::{end_restore, lost_objects};
 pub use disk::Disks;
 pub use health::warnings;
 

@@ -1,8 +1,9 @@
 //! The lines of the log on their way to a thread that writes them.
 
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use std::collections::VecDeque;
 use std::io::Write;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The lines that wait, in bytes: about 20,000. Further ones are dropped and counted.
@@ -44,7 +45,7 @@ impl LineQueue {
     }
 
     fn lock(&self) -> MutexGuard<'_, Lines> {
-        self.lines.lock().unwrap_or_else(PoisonError::into_inner)
+        self.lines.lock()
     }
 
     /// Waits for the reader for at most [`WRITE_WAIT_MAX`].
@@ -61,7 +62,7 @@ impl LineQueue {
         self.changed.notify_all();
         if is_first {
             let is_unwritten = |lines: &mut Lines| lines.finished == finished;
-            drop(self.changed.wait_timeout_while(lines, WRITE_WAIT_MAX, is_unwritten));
+            self.changed.wait_while_for(&mut lines, is_unwritten, WRITE_WAIT_MAX);
         }
     }
 
@@ -73,8 +74,7 @@ impl LineQueue {
         while lines.bytes > 0 && lines.finished < end {
             let before = lines.finished;
             let is_same = |lines: &mut Lines| lines.finished == before;
-            let waited = self.changed.wait_timeout_while(lines, STALLED_AFTER, is_same);
-            lines = waited.unwrap_or_else(PoisonError::into_inner).0;
+            self.changed.wait_while_for(&mut lines, is_same, STALLED_AFTER);
             if lines.finished == before {
                 return;
             }
@@ -94,8 +94,8 @@ impl LineQueue {
     }
 
     fn next(&self) -> (u64, Vec<u8>) {
-        let waited = self.changed.wait_while(self.lock(), |lines| lines.waiting.is_empty());
-        let mut lines = waited.unwrap_or_else(PoisonError::into_inner);
+        let mut lines = self.lock();
+        self.changed.wait_while(&mut lines, |lines| lines.waiting.is_empty());
         lines.waiting.pop_front().expect("it has waited for one")
     }
 }

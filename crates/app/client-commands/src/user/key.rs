@@ -14,7 +14,6 @@ use synod_cli::connection::Cluster;
 use synod_cli::credentials::ask;
 use synod_cli::output::Report;
 use synod_cli::problem::Problem;
-use synod_cli::text;
 use synod_cli::text::readable;
 use synod_client::Kind;
 use synod_contract::access_key::{check_chosen_id, check_chosen_secret, is_access_key_id};
@@ -124,7 +123,7 @@ pub(crate) async fn create_access_key(
 
 fn tell_of_new_master_secret() {
     eprintln!(
-        "the cluster has a new master secret, which only scheduled backups have. For others, save it with \
+        "the cluster has a new master secret, which only encrypted backups have. For others, save it with \
          `synod user key export-secret FILE` to keep access keys after a restore"
     );
 }
@@ -247,7 +246,7 @@ async fn export_secret(cluster: &Cluster, file: &Path) -> Result<Report, Problem
         let text = "the cluster has no master secret until it has an access key: `synod user key create NAME`";
         return Err(Problem::Refused(text.into()));
     }
-    write_private(file, &(text::hex(&secret) + "\n")).map_err(|error| {
+    write_private(file, &(hex::encode(&secret) + "\n")).map_err(|error| {
         Problem::Usage(format!("cannot create {}: {error}; name a new file", file.display()))
     })?;
     Ok(Report::default())

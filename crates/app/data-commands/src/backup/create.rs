@@ -1,23 +1,27 @@
 //! `synod backup create`.
 
-mod cluster;
-mod files;
 mod record;
 mod running;
 mod stopped;
 
-pub(super) use running::cluster_id;
-
-use super::export::NotStored;
-use super::{files_json, lacks, lines, missing, refused, saved, with_services};
+use super::location::read_key;
+use super::{
+    describe_encryption, describe_skipped, files_json, key_id, lacks, lines, missing, saved,
+    with_services,
+};
 use clap::Args;
 use serde_json::json;
+use std::fmt::Display;
 use std::path::PathBuf;
-use synod_backup::{Backup, BackupDirectory, BackupWriter, Cluster, Missing};
+use std::sync::Arc;
+use synod_backup::{BackupDirectory, Created};
+use synod_backup_server::Encryption;
 use synod_catalog::Service;
+use synod_cli::Global;
+use synod_cli::connection::Cluster;
 use synod_cli::output::Report;
 use synod_cli::problem::Problem;
-use synod_cli::{Global, connection};
+use tokio::task::spawn_blocking;
 
 /// Notes for the help.
 pub(super) const HELP: &str = "\
@@ -28,6 +32,9 @@ stored again. Every new byte is read back before the backup counts.
 
 The backup has the sagas, the topics with their messages and consumer groups, and the files, too. An
 object that the last backup in the directory has is not read again.
+
+The cluster's recovery key encrypts the backup, and a restore needs that key. Without a key, the
+backup leaves out the cluster's secrets: those of access keys, encrypted objects, alerts and CAs.
 
 A commit over several key spaces or files is in a backup of the cluster completely or not at all;
 such commits pause for some milliseconds when it begins. A backup of one key space, or of
@@ -66,10 +73,14 @@ pub struct Create {
     /// Go on without objects of which no member has an intact copy
     #[arg(long, conflicts_with_all = ["keyspace", "data_dir", "skip_files"])]
     skip_lost_files: bool,
+    /// A file with a key of `synod backup new-key`, which encrypts the backup; - for standard input [env, with the key
+    /// itself: SYNOD_RECOVERY_KEY] [default: the cluster's recovery key]
+    #[arg(long, value_name = "FILE")]
+    recovery_key_file: Option<PathBuf>,
+    /// Do not encrypt the backup, and leave the cluster's secrets out
+    #[arg(long, conflicts_with = "recovery_key_file")]
+    no_encryption: bool,
 }
-
-/// A backup with all its parts, and the cluster that they are from.
-type Written = (BackupWriter, Cluster);
 
 impl Create {
     pub(super) async fn run(
@@ -77,43 +88,53 @@ impl Create {
         global: &Global,
         services: &[&'static Service],
     ) -> Result<Report, Problem> {
+        let encryption = if self.no_encryption {
+            Encryption::Off
+        } else {
+            read_key(self.recovery_key_file.as_deref())?
+                .map_or(Encryption::ByCluster, Encryption::By)
+        };
         let directory = BackupDirectory::at(&self.directory);
+        let writer = Arc::new(directory.begin(|text| eprintln!("synod: {text}")));
         let mut endpoints = None;
-        let ((writer, cluster), read) = match &self.data_dir {
+        let ended = match self.data_dir.clone() {
             Some(data) => {
-                (stopped::save(&directory, data, &self, services).await?, files::Read::default())
+                let (writer, flags, services) =
+                    (Arc::clone(&writer), self.clone(), services.to_vec());
+                let save = move || stopped::save(writer, &data, (&flags, encryption), &services);
+                spawn_blocking(save).await.expect("the backup does not panic")
             }
             None => {
-                let endpoints = endpoints.insert(connection::Cluster::new(global)?);
-                running::save(&directory, endpoints, global, &self).await?
+                let endpoints = endpoints.insert(Cluster::new(global)?);
+                running::save(&writer, endpoints, self.options(encryption)).await
             }
         };
-        let (backup, new_bytes) = writer.finish(cluster).map_err(refused)?;
-        let mut report = report(&backup, new_bytes, read);
-        let manifest = backup.manifest();
+        // A complete backup counts, whatever happens to its member afterwards.
+        let Some(created) = writer.created() else {
+            return Err(ended.err().unwrap_or_else(|| incomplete("the data ended early")));
+        };
+        let mut report = report(&created);
+        let Created { name, manifest, .. } = &created;
         if manifest.origin().is_cluster() && !manifest.is_one_moment && self.data_dir.is_none() {
             eprintln!(
-                "WARNING: {} is not one moment: it may have a write without an earlier one of another service. The \
-                 cluster is overloaded, or a member has just failed. Repeat the command",
-                backup.name()
+                "WARNING: {name} is not one moment: it may have a write without an earlier one of another service. The \
+                 cluster is overloaded, or a member has just failed. Repeat the command"
             );
         }
-        if backup.manifest().leaves_out_files && !self.skip_files {
+        if manifest.leaves_out_files && !self.skip_files {
             eprintln!(
-                "synod: the backup {} has everything else, but only a running cluster can save its files",
-                backup.name()
+                "synod: the backup {name} has everything else, but only a running cluster can save its files and their master keys"
             );
             report.exit_code = Some(4);
         }
         if let Some(endpoints) = endpoints.filter(|_| report.exit_code.is_none()) {
-            record::record(&endpoints, &backup, &self.directory).await;
+            record::record(&endpoints, &created, &self.directory).await;
         }
         Ok(report)
     }
 }
 
-fn report(backup: &Backup, new_bytes: u64, read: files::Read) -> Report {
-    let (name, manifest) = (backup.name(), backup.manifest());
+fn report(Created { name, manifest, new_bytes, read }: &Created) -> Report {
     let (revision, bytes) = (manifest.first().source.revision, manifest.bytes());
     for lack in lacks(manifest) {
         eprintln!("synod: the backup {name} has everything else, but {lack}");
@@ -130,13 +151,10 @@ fn report(backup: &Backup, new_bytes: u64, read: files::Read) -> Report {
             "saved {} objects; {} with {} bytes were new",
             saved.objects, read.objects, read.bytes
         );
-        for id in &saved.master_keys {
-            eprintln!(
-                "the backup has encrypted objects, and omits their master key {id:016x}: keep a copy of --files-key-file apart"
-            );
-        }
         (files["read_objects"], files["read_bytes"]) = (read.objects.into(), read.bytes.into());
     }
+    describe_skipped(name, manifest);
+    describe_encryption(name, manifest);
     let row = vec![name.to_owned(), revision.to_string(), bytes.to_string(), new_bytes.to_string()];
     Report {
         plain: lines(std::slice::from_ref(&row)),
@@ -147,6 +165,7 @@ fn report(backup: &Backup, new_bytes: u64, read: files::Read) -> Report {
             json!({
                 "backup": name, "revision": revision, "bytes": bytes, "new_bytes": new_bytes,
                 "key_spaces": saved(manifest), "missing": missing(manifest), "files": files,
+                "recovery_key_id": key_id(manifest),
             }),
         ),
         exit_code: lacks(manifest).next().map(|_| 4),
@@ -154,37 +173,6 @@ fn report(backup: &Backup, new_bytes: u64, read: files::Read) -> Report {
     }
 }
 
-/// Without its first part, there is no backup.
-fn without_origin(error: NotStored) -> Problem {
-    match error {
-        NotStored::Incomplete(cause) => Problem::Unavailable(format!(
-            "{cause}. The backup is incomplete and does not count: repeat it"
-        )),
-        NotStored::Failed(problem) => problem,
-    }
-}
-
-/// The backup goes on without a key space that cannot be read.
-fn go_on_without(writer: &mut BackupWriter, name: &str, error: NotStored) -> Result<(), Problem> {
-    match error {
-        NotStored::Incomplete(reason) => {
-            writer.lacks(Missing { key_space: name.to_owned(), reason })
-        }
-        NotStored::Failed(problem) => return Err(problem),
-    }
-    Ok(())
-}
-
-/// Records the outcome of storing a data group. The backup goes on without one that cannot be read.
-fn note_data_group(
-    writer: &mut BackupWriter,
-    group: u64,
-    stored: Result<(), NotStored>,
-) -> Result<(), Problem> {
-    match stored {
-        Ok(()) => writer.mark_as_data_group(),
-        Err(NotStored::Incomplete(reason)) => writer.lacks_data_group(group, reason),
-        Err(NotStored::Failed(problem)) => return Err(problem),
-    }
-    Ok(())
+fn incomplete(cause: impl Display) -> Problem {
+    Problem::Unavailable(format!("{cause}. The backup is incomplete and does not count: repeat it"))
 }

@@ -5,6 +5,7 @@ use clap::builder::{PathBufValueParser, TypedValueParser};
 use std::fmt;
 use std::path::{Path, PathBuf};
 use synod_api::synod::backup::v1::BackupStore;
+use synod_backup::BackupDirectory;
 use synod_backup::repository::{RecoveryKey, Store};
 use synod_backup_server::store_address;
 use synod_cli::problem::Problem;
@@ -75,7 +76,7 @@ pub struct StoreFlags {
     #[arg(long, value_name = "FILE")]
     store_ca_file: Option<PathBuf>,
     /// A file with the recovery key; - for standard input [env, with the key itself: SYNOD_RECOVERY_KEY]
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Options for encrypted backups")]
     recovery_key_file: Option<PathBuf>,
 }
 
@@ -94,6 +95,15 @@ fn read(what: &str, file: Option<&Path>) -> Result<Option<String>, Problem> {
         if file == "-" { synod_text::read_from(std::io::stdin()) } else { synod_text::read(file) };
     text.map(Some)
         .map_err(|error| Problem::Usage(format!("cannot read the file with {what}: {error}")))
+}
+
+/// The key in the file, or else in the environment.
+pub(super) fn read_key(file: Option<&Path>) -> Result<Option<RecoveryKey>, Problem> {
+    let text = read("the recovery key", file)?.or_else(|| setting(None, &["SYNOD_RECOVERY_KEY"]));
+    let malformed = "that is no recovery key, which has 64 hexadecimal digits in groups of eight";
+    let parse =
+        |text: String| RecoveryKey::parse(&text).ok_or(Problem::Usage(malformed.to_owned()));
+    text.map(parse).transpose()
 }
 
 impl StoreFlags {
@@ -151,15 +161,12 @@ impl StoreFlags {
     }
 
     pub(super) fn key(&self) -> Result<Option<RecoveryKey>, Problem> {
-        let text = read("the recovery key", self.recovery_key_file.as_deref())?
-            .or_else(|| setting(None, &["SYNOD_RECOVERY_KEY"]));
-        let malformed = || {
-            Problem::Usage(
-                "that is no recovery key, which has 64 hexadecimal digits in groups of eight"
-                    .to_owned(),
-            )
-        };
-        text.map(|it| RecoveryKey::parse(&it).ok_or_else(malformed)).transpose()
+        read_key(self.recovery_key_file.as_deref())
+    }
+
+    /// A directory whose encrypted backups open with the key, if there is one.
+    pub(super) fn directory(&self, path: &Path) -> Result<BackupDirectory, Problem> {
+        Ok(BackupDirectory::at(path).with_key(self.key()?))
     }
 
     pub(super) fn needed_key(&self) -> Result<RecoveryKey, Problem> {

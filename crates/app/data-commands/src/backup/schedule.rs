@@ -2,7 +2,7 @@
 
 mod durations;
 
-use self::durations::{DurationFlags, continued};
+use self::durations::DurationFlags;
 use super::location::{Bucket, StoreFlags, open};
 use clap::Args;
 use serde_json::json;
@@ -10,6 +10,7 @@ use std::time::Duration;
 use synod_api::synod::backup::v1::scheduled_backups_client::ScheduledBackupsClient as Client;
 use synod_api::synod::backup::v1::{self as pb, BackupSchedule, ScheduleStatus};
 use synod_backup::repository::RecoveryKey;
+use synod_backup_server::defaults::continued;
 use synod_backup_server::store_address;
 use synod_cli::connection::Cluster;
 use synod_cli::output::Report;
@@ -53,11 +54,7 @@ impl Schedule {
     pub(super) async fn run(self, global: &Global) -> Result<Report, Problem> {
         let (store, given) = (self.store.address(&self.location)?, self.store.key()?);
         open(&store)?;
-        if !store.session_token.is_empty() {
-            eprintln!(
-                "WARNING: AWS_SESSION_TOKEN is set, so the backups fail once these credentials expire. Use an access key that lasts"
-            );
-        }
+        warn_of_session_token(&store);
         let cluster =
             Cluster::new(&Global { timeout: global.timeout.max(PROBE_TIMEOUT), ..global.clone() })?;
         let current = confirmed_status(&cluster).await?;
@@ -102,6 +99,14 @@ impl Schedule {
             )));
         }
         Ok(continued(current, stored))
+    }
+}
+
+pub(super) fn warn_of_session_token(store: &pb::BackupStore) {
+    if !store.session_token.is_empty() {
+        eprintln!(
+            "WARNING: AWS_SESSION_TOKEN is set, so the backups fail once these credentials expire. Use an access key that lasts"
+        );
     }
 }
 
@@ -171,7 +176,7 @@ pub(super) async fn confirm_live(cluster: &Cluster) -> Result<Report, Problem> {
     let confirm =
         |channel| async { Client::new(channel).confirm_live(pb::ConfirmLiveRequest {}).await };
     cluster.call(Kind::Repeatable, confirm).await?;
-    eprintln!("this cluster is the live one: its sagas call their services");
+    eprintln!("this cluster is the live one: its sagas call their services, and it sends alerts");
     Ok(Report::default())
 }
 
@@ -305,12 +310,15 @@ fn report(status: ScheduleStatus, drawn: Option<&RecoveryKey>) -> Report {
     };
     let mark = if is_one_moment == Some(false) { ", not one moment" } else { "" };
     let rehearsal = progress.rehearsal.as_ref();
+    let list = |names: &[String]| (!names.is_empty()).then(|| names.join(", "));
     let lines = [
         ("location", Some(format!("{location} at {}", store.endpoint))),
         (
             "schedule",
             Some(format!("every {every}; all stay for {keep_all}, and one a day for {keep}")),
         ),
+        ("skipped buckets", list(&status.skipped_buckets)),
+        ("skipped topics", list(&status.skipped_topics)),
         ("recovery key", drawn.map(RecoveryKey::reveal)),
         ("key id", key_id.clone()),
         ("member", runner.cloned()),
@@ -358,6 +366,7 @@ fn report(status: ScheduleStatus, drawn: Option<&RecoveryKey>) -> Report {
             "pruned": maintained, "backups": points, "stored_bytes": stored_bytes,
             "damaged_objects": damaged_objects, "pruning_error": maintenance_error,
             "one_moment": is_one_moment, "oldest": oldest, "rehearsal": rehearsal.map(rehearsal_json),
+            "skipped_buckets": status.skipped_buckets, "skipped_topics": status.skipped_topics,
         }),
         negative: point.is_none()
             || age_ms > schedule.warn_after_ms

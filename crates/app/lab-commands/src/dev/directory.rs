@@ -95,7 +95,7 @@ fn create_master_key(path: &Path) -> io::Result<()> {
         synod_access::draw().map_err(|_| io::Error::other("the system has no random numbers"))?;
     let mut file =
         fs::File::options().write(true).create(true).truncate(true).mode(0o600).open(path)?;
-    file.write_all((key.map(|it| format!("{it:02x}")).concat() + "\n").as_bytes())?;
+    file.write_all((hex::encode(key) + "\n").as_bytes())?;
     file.sync_all()
 }
 

@@ -2,11 +2,12 @@
 
 use super::processes::Processes;
 use crate::dev::Failed;
+use parking_lot::{Mutex, MutexGuard};
 use rustix::process::Signal;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::{fs, io};
 use synod_cli::exit::Exit;
 use synod_client_commands::{Signals, signal_exit_code};
@@ -42,7 +43,7 @@ pub(crate) struct SharedOwned(Arc<Mutex<Owned>>);
 
 impl SharedOwned {
     pub(crate) fn lock(&self) -> MutexGuard<'_, Owned> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -14,8 +14,9 @@ use crate::common::history::{Attempt, Outcome, Seen};
 use crate::common::load::Load;
 use bytes::Bytes;
 use std::os::unix::fs::PermissionsExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Instant;
+use synod_backup::BackupDirectory;
 use synod_etcd_server::proto::mvccpb::KeyValue;
 use synod_testkit::budget;
 
@@ -100,6 +101,17 @@ async fn clients_from_before_a_restore_are_told_to_start_over() {
     assert!(client.put("key", "new").await > lost + 1_000_000);
 }
 
+/// The largest of the files that the newest backup lists below a title.
+fn largest_file(directory: &str, title: &str) -> PathBuf {
+    let name = BackupDirectory::at(directory).list().unwrap().pop().unwrap();
+    let text = std::fs::read_to_string(format!("{directory}/{name}.backup")).unwrap();
+    let lines = text.split_once(&format!("# files of {title}:\n")).unwrap().1.lines();
+    let lines = lines.take_while(|line| !line.starts_with("# files"));
+    let paths = lines.filter(|line| !line.starts_with('#'));
+    let paths = paths.map(|line| Path::new(directory).join(line.split_once("  ").unwrap().1));
+    paths.max_by_key(|path| path.metadata().unwrap().len()).unwrap()
+}
+
 /// Others can read neither the file nor anything below the directory.
 fn assert_private(path: &Path) {
     let metadata = std::fs::metadata(path).unwrap();
@@ -134,9 +146,11 @@ async fn a_released_backup_can_be_restored() {
 fn damage_and_wrong_directories_are_refused_by_name() {
     let mut cluster = Cluster::plan(PROTOCOLS[0], &["n1"]);
     cluster.start_all();
+    json(&synod(&cluster.endpoints(), &["put", "key", "value"]));
     let directory = cluster.directory.path().join("backups").to_str().unwrap().to_owned();
     let created = json(&synod(&cluster.endpoints(), &["backup", "create", &directory]));
     let name = created["backup"].as_str().unwrap();
+    assert_private(directory.as_ref());
     let verify = || synod(&[], &["backup", "verify", &directory]);
     assert_eq!(json(&verify())[0]["problems"], serde_json::json!([]));
     assert_eq!(json(&synod(&[], &["backup", "list", &directory]))[0]["backup"], name);
@@ -146,8 +160,7 @@ fn damage_and_wrong_directories_are_refused_by_name() {
     assert_eq!(refused.status.code(), Some(5));
     assert!(String::from_utf8_lossy(&refused.stderr).contains(&data));
 
-    let chunk = std::fs::read_dir(Path::new(&directory).join("chunks")).unwrap().next().unwrap();
-    let chunk = chunk.unwrap().path();
+    let chunk = largest_file(&directory, "group 1");
     let mut content = std::fs::read(&chunk).unwrap();
     content[5] ^= 1;
     std::fs::write(&chunk, content).unwrap();

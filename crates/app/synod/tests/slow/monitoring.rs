@@ -118,7 +118,8 @@ fn records_of_backups_outlive_restarts_but_not_a_restore() {
     let whole = json(&at(&cluster, 0, &create));
     let one = json(&at(&cluster, 1, &[&create[..], &["--keyspace", "orders"]].concat()));
     let unrecorded = team.at(&cluster, 0, &create);
-    assert!(unrecorded.status.success() && unrecorded.stderr.is_empty(), "{unrecorded:?}");
+    let warns = String::from_utf8_lossy(&unrecorded.stderr).contains("its record");
+    assert!(unrecorded.status.success() && !warns, "{unrecorded:?}");
 
     cluster.nodes.iter_mut().for_each(|node| node.kill());
     cluster.start_all();

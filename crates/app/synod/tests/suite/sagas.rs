@@ -6,11 +6,12 @@ use crate::common::cluster::Cluster;
 use crate::common::command::{json, synod};
 use crate::common::teams::{assert_ends, at};
 use crate::common::until_some;
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
 
 /// Refuses `/refuse`, and fails at `/broken` until it is repaired.
 #[derive(Default)]
@@ -43,7 +44,7 @@ impl Service {
             "/broken" if !self.is_repaired.load(Ordering::Relaxed) => 500,
             _ => 200,
         };
-        self.targets.lock().unwrap().push(target.to_owned());
+        self.targets.lock().push(target.to_owned());
         write!(stream, "HTTP/1.1 {status} x\r\nConnection: close\r\nContent-Length: 0\r\n\r\n").ok()
     }
 }
@@ -111,7 +112,7 @@ fn a_saga_is_compensated_and_an_open_one_survives_its_leader_and_a_restore() {
         refused.starts_with("HTTP/1.1 409") && refused.contains("step 02 was refused"),
         "{refused}"
     );
-    let mut targets = service.targets.lock().unwrap().clone();
+    let mut targets = service.targets.lock().clone();
     targets.dedup();
     let calls = [
         ("do", 1, "action"),

@@ -2,7 +2,7 @@
 
 use super::remote::{Client, Remote};
 use serde_json::json;
-use synod_api::synod::files::v1::{EndRestoreRequest, LostRequest, Name};
+use synod_api::synod::files::v1::EndRestoreRequest;
 use synod_cli::connection::Cluster;
 use synod_cli::output::Report;
 use synod_cli::problem::Problem;
@@ -15,7 +15,9 @@ are missing, and its backups are incomplete. This command accepts the files as t
 nothing, and stops no running restore.";
 
 pub(super) async fn run(cluster: &Cluster) -> Result<Report, Problem> {
-    let was_pending = end_restore(cluster).await?;
+    let end = |mut client: Client, request| async move { client.end_restore(request).await };
+    let was_pending =
+        Remote(cluster).call(Kind::Repeatable, EndRestoreRequest {}, end).await?.was_pending;
     let text = if was_pending { "the restore is abandoned" } else { "no restore is pending" };
     Ok(Report {
         plain: format!("{text}\n").into_bytes(),
@@ -24,16 +26,4 @@ pub(super) async fn run(cluster: &Cluster) -> Result<Report, Problem> {
         json: json!({ "was_pending": was_pending }),
         ..Report::default()
     })
-}
-
-/// Returns whether a restore was pending.
-pub async fn end_restore(cluster: &Cluster) -> Result<bool, Problem> {
-    let end = |mut client: Client, request| async move { client.end_restore(request).await };
-    Ok(Remote(cluster).call(Kind::Repeatable, EndRestoreRequest {}, end).await?.was_pending)
-}
-
-/// The first objects that the members know to be lost.
-pub async fn lost_objects(cluster: &Cluster) -> Result<Vec<Name>, Problem> {
-    let call = async |mut client: Client| client.lost(LostRequest {}).await;
-    Ok(Remote(cluster).long_call(call).await?.names)
 }

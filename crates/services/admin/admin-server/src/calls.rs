@@ -44,11 +44,7 @@ pub fn add_calls(
         monitor: monitor.clone(),
         setup: extensions.get().cloned(),
     };
-    let setup = Setup {
-        base: base.clone(),
-        builtin: extensions.get().cloned(),
-        has_files_key: monitor.as_ref().is_some_and(Monitor::has_files_key),
-    };
+    let setup = Setup { base: base.clone(), builtin: extensions.get().cloned() };
     routes
         .add_service(limited!(base, AccessServer, Access(base.clone())))
         .add_service(limited!(base, BroadcastsServer, Broadcasts(base.clone())))

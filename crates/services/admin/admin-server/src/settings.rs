@@ -10,10 +10,10 @@ use crate::monitoring::{Monitor, parse_outside_url};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use synod_access::{
-    Access, AuditResult, Decision, Failure, FirstState, UPGRADE_AFTER_HOURS, UpgradeDelay,
+    Access, AuditResult, Decision, Failure, Feature, FirstState, UPGRADE_AFTER_HOURS, UpgradeDelay,
 };
 use synod_api::synod::cluster::v1 as pb;
-use synod_catalog::Settings;
+use synod_catalog::{Settings, Skipped};
 use synod_consensus::GroupId;
 use synod_frontend::grpc::status;
 use synod_mvcc::{ReadError, Reader};
@@ -62,6 +62,8 @@ pub fn live_settings() -> Vec<pb::Setting> {
             "How long a finding must last before the webhook and the history get it",
         ),
         setting(ALERT_WEBHOOK, "", "URL that gets each lasting finding and its end"),
+        setting(Skipped::BUCKETS, "", "Buckets whose objects no backup saves, separated by commas"),
+        setting(Skipped::TOPICS, "", "Topics whose messages no backup saves, separated by commas"),
         setting(
             UPLOAD_EXPIRY_DAYS,
             "7",
@@ -91,6 +93,9 @@ pub fn check_live_setting(name: &str, value: &str) -> Result<(), String> {
             if value != "never" && !matches!(value.parse::<u32>(), Ok(1..=36_500)) =>
         {
             "a number from 1 to 36500, or never"
+        }
+        Skipped::BUCKETS | Skipped::TOPICS if !Skipped::is_list(value) => {
+            "whole names, separated by commas"
         }
         PROBE_PORTS if value.parse::<bool>().is_err() => "true or false",
         UPGRADE_AFTER_HOURS if UpgradeDelay::parse(value).is_none() => {
@@ -154,6 +159,11 @@ impl SettingCalls {
         if let Some(value) = value {
             check_form(value).and_then(|()| check_live_setting(name, value)).map_err(refusal)?;
             (rules.check_value)(name, value).map_err(refusal)?;
+            let skips_data = [Skipped::BUCKETS, Skipped::TOPICS].contains(&name);
+            if skips_data && !call.access.status().supports(Feature::SkippedInBackups) {
+                let why = "it needs cluster version 6: upgrade all members, and run `synod cluster upgrade`";
+                return Err(refusal(why.to_owned()));
+            }
             if CERTIFIED.contains(&name) {
                 // Otherwise the CA would be blamed for what is no host at all.
                 let alone = Settings::of_lines([format!("{name}={value}")]);

@@ -14,7 +14,6 @@ pub(crate) struct Setup {
     pub(crate) base: ServiceBase,
     /// Only the cluster's own port of a node with `--builtin-ca` has it.
     pub(crate) builtin: Option<synod_setup::Setup>,
-    pub(crate) has_files_key: bool,
 }
 
 impl Setup {
@@ -108,7 +107,7 @@ impl pb::setup_server::Setup for Setup {
             peer_authorities: enrolled.peer_authorities,
             settings: enrolled.settings,
             shared_settings: enrolled.shared_settings,
-            has_files_key: self.has_files_key,
+            files_keys: enrolled.files_keys.0,
         }))
     }
 }

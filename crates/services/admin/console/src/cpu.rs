@@ -1,8 +1,8 @@
 //! The recent CPU use of members. They report only their total CPU time, so the console compares it with that of an earlier request.
 
 use crate::limits::{CPU_PERIOD_MS, CPU_SAMPLE_AGE_MS_MAX};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 use synod_api::synod::monitoring::v1::{MemberReport, MemberState};
 
 /// An older and a newer report of each member. The newer one becomes the older one after [`CPU_PERIOD_MS`].
@@ -12,7 +12,7 @@ pub(crate) struct CpuSamples(Mutex<BTreeMap<u64, [MemberReport; 2]>>);
 impl CpuSamples {
     /// How many cores each member has kept busy in the last seconds, if an earlier request has left a report to compare with.
     pub(crate) fn recent_cores(&self, members: &[MemberState]) -> Vec<Option<f64>> {
-        let mut samples = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut samples = self.0.lock();
         samples.retain(|id, _| members.iter().any(|it| it.id == *id));
         let cores = |member: &MemberState| {
             let now = member.report.filter(|it| member.answers && it.cpu_milliseconds > 0)?;

@@ -1,6 +1,5 @@
 //! Commands that people copy into a shell.
 
-use crate::text::hex;
 use synod_text::{is_hidden, quote};
 
 /// Joins words so that a shell passes each on as it is. The line has no character that cannot be seen.
@@ -19,7 +18,7 @@ pub(crate) fn key(key: &[u8]) -> Vec<String> {
     // For `synod lock`, what follows `--` is a command.
     match std::str::from_utf8(key) {
         Ok(text) if !text.starts_with('-') && !text.chars().any(is_hidden) => name(text),
-        _ => vec!["--hex".to_owned(), hex(key)],
+        _ => vec!["--hex".to_owned(), hex::encode(key)],
     }
 }
 

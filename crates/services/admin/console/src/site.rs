@@ -15,7 +15,8 @@ use axum::routing::{MethodRouter, get, post};
 use http::header::{ACCEPT, CONTENT_TYPE, HOST};
 use http::uri::Authority;
 use http::{HeaderValue, Method, Request, StatusCode};
-use std::sync::{Arc, LazyLock, Mutex, PoisonError};
+use parking_lot::Mutex;
+use std::sync::{Arc, LazyLock};
 use synod_auth::Need;
 use synod_frontend::http::Services;
 use synod_frontend::{Frontend, Site};
@@ -60,7 +61,7 @@ pub(crate) struct Console {
 
 impl Console {
     pub(crate) fn calls(&self) -> Services {
-        self.calls.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.calls.lock().clone()
     }
 
     async fn answer(self: Arc<Self>, mut request: Request<Body>) -> Response {

@@ -68,7 +68,11 @@ pub(crate) fn excerpt(beginning: &[u8], size: u64) -> Excerpt {
             }
             None => {
                 let head = &head[..head.len().min(BINARY_BYTES_MAX)];
-                ("Binary data", head.len(), head.chunks(2).map(hex).collect::<Vec<_>>().join(" "))
+                (
+                    "Binary data",
+                    head.len(),
+                    head.chunks(2).map(hex::encode).collect::<Vec<_>>().join(" "),
+                )
             }
         };
     let mut note = format!("{kind}, {}.", self::size(size));
@@ -77,10 +81,6 @@ pub(crate) fn excerpt(beginning: &[u8], size: u64) -> Excerpt {
         let _ = write!(note, " These are the first {shown}; the command fetches all of it.");
     }
     Excerpt { text, note }
-}
-
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// A number with commas between thousands.

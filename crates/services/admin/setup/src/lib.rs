@@ -6,6 +6,7 @@
 //!
 //! # Invariants
 //! - No request returns a CA's key. A new member gets the keys by replication.
+//! - Only a machine with a valid token gets the master keys of encrypted objects.
 //! - Renewal needs no other member, so a cluster starts even if all its certificates have expired.
 //! - A CA signs for peers only after every member trusts it, and is dropped only after no member presents its certificates.
 //! - The CA for clients constrains host names. Members also sign only for the IP addresses of its networks.
@@ -34,13 +35,9 @@ pub use names::{NameConstraints, Subtree};
 pub use pki::{Hosts, Moment, Pki, Port};
 pub use records::CLUSTER_KEY;
 pub use renewer::{CA_FILE, ENDPOINTS_FILE, Renewer, RenewerOptions};
-pub use requests::{CaStatus, Enrolled, Enrollment, Setup};
+pub use requests::{CaStatus, Enrolled, Enrollment, FilesKeys, Setup, invite_before_first_start};
 pub use token::{Invitation, JoinToken, Tokens};
 
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 fn sha256(bytes: &[u8]) -> String {
-    hex(ring::digest::digest(&ring::digest::SHA256, bytes).as_ref())
+    hex::encode(ring::digest::digest(&ring::digest::SHA256, bytes).as_ref())
 }

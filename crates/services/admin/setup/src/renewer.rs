@@ -3,9 +3,10 @@
 use crate::limits::{CA_WARNING_SECONDS, CHECK_INTERVAL, CHECK_INTERVAL_MIN, DAY_SECONDS};
 use crate::records::Records;
 use crate::{ClusterRecord, Error, Hosts, Moment, PUBLIC, Pki, Port, replace_file};
+use parking_lot::{Mutex, MutexGuard};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use synod_access::{Access, FindingKind, MemberProblem};
 use synod_metrics::Text;
 use synod_tls::HostSigner;
@@ -88,7 +89,7 @@ impl Renewer {
     }
 
     fn record(&self) -> MutexGuard<'_, Option<ClusterRecord>> {
-        self.record.lock().unwrap_or_else(PoisonError::into_inner)
+        self.record.lock()
     }
 
     /// Adopts the cluster's record. The first member of a new or restored cluster writes its own.

@@ -2,7 +2,8 @@
 
 use crate::records::Records;
 use crate::token::SECRET_BYTES;
-use crate::{ClusterRecord, Error, Invitation, JoinToken, NameConstraints, Port, Tokens, hex};
+use crate::{ClusterRecord, Error, Invitation, JoinToken, NameConstraints, Port, Tokens};
+use std::fmt;
 use synod_access::{Access, Member, MemberChange, draw};
 use synod_catalog::Settings;
 use synod_consensus::Protocol;
@@ -19,6 +20,18 @@ pub struct Setup {
     pub peer_address: String,
     /// The cluster's protocol, which a new member must know before it connects.
     pub consensus: Protocol,
+    /// What this member passes on to new ones.
+    pub files_keys: FilesKeys,
+}
+
+/// The master keys of encrypted objects, in the form of their file; empty if there are none.
+#[derive(Clone)]
+pub struct FilesKeys(pub String);
+
+impl fmt::Debug for FilesKeys {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("FilesKeys").finish_non_exhaustive()
+    }
 }
 
 /// The CAs, and how far their rotation is.
@@ -59,6 +72,8 @@ pub struct Enrolled {
     pub settings: Vec<String>,
     /// The settings that the cluster stores, in the same form.
     pub shared_settings: Vec<String>,
+    /// For a file outside of its data directory.
+    pub files_keys: FilesKeys,
 }
 
 impl Setup {
@@ -75,7 +90,7 @@ impl Setup {
     /// # Errors
     /// Another one is unfinished, or `names` leave out a member.
     pub async fn rotate(&self, names: Option<NameConstraints>) -> Result<CaStatus, Error> {
-        let now = self.now().await;
+        let now = cluster_seconds(&self.meta).await;
         let begin = |records: &mut Records| {
             names.iter().try_for_each(|names| check_covers(names, &self.meta.members()))?;
             records.cluster()?.begin_rotation(names.clone(), now)?;
@@ -103,13 +118,7 @@ impl Setup {
     /// # Errors
     /// It exceeds a limit.
     pub async fn invite(&self, invitation: Invitation, owner: &str) -> Result<JoinToken, Error> {
-        let (secret, now) = (hex(&draw::<SECRET_BYTES>()?), self.now().await);
-        let add = |records: &mut Records| {
-            records.tokens.add(&secret, invitation, owner, now)?;
-            Ok(records.cluster()?.signing(Port::Clients).fingerprint())
-        };
-        let fingerprint = Records::update(&self.meta, add).await?;
-        Ok(JoinToken { fingerprint, secret, address: self.client_address.clone() })
+        issue(&self.meta, None, invitation, owner, &self.client_address).await
     }
 
     /// Whether a user of this name has created one of the tokens.
@@ -138,7 +147,7 @@ impl Setup {
     /// # Errors
     /// The token is not valid, the name or URL is taken, or the CA may not sign for the host.
     pub async fn enroll(&self, request: &Enrollment) -> Result<Enrolled, Error> {
-        let now = self.now().await;
+        let now = cluster_seconds(&self.meta).await;
         let machine = [&request.public_key, request.peer_url.as_bytes()].concat();
         self.meta.confirm_rights().await?;
         let redeem = |records: &mut Records| {
@@ -182,6 +191,7 @@ impl Setup {
             shared_settings: Settings::read(&self.meta.reader_now()?)
                 .map_err(|error| Error::Refused(error.to_string()))?
                 .lines(),
+            files_keys: self.files_keys.clone(),
         })
     }
 
@@ -189,12 +199,49 @@ impl Setup {
         let waiting_for = records.waiting_for(&self.meta.members());
         Ok(CaStatus { record: records.cluster()?.clone(), waiting_for })
     }
+}
 
-    /// The cluster time in seconds. TLS knows nothing of the steps of a cluster for tests.
-    async fn now(&self) -> u64 {
-        let clock = &self.meta.environment().clock;
-        (clock.stamp_ms().await / 1000).saturating_sub(clock.stepped().as_secs())
-    }
+/// Creates a token in a restored cluster, whose member will store `record` at its first start, and then serve clients at
+/// `client_address`. `meta` is that member's access to group 0.
+///
+/// # Errors
+/// It exceeds a limit.
+pub async fn invite_before_first_start(
+    meta: &Access,
+    record: &ClusterRecord,
+    invitation: Invitation,
+    owner: &str,
+    client_address: &str,
+) -> Result<JoinToken, Error> {
+    issue(meta, Some(record), invitation, owner, client_address).await
+}
+
+/// The token names the CA of `unstored`, or else that of the record in group 0.
+async fn issue(
+    meta: &Access,
+    unstored: Option<&ClusterRecord>,
+    invitation: Invitation,
+    owner: &str,
+    address: &str,
+) -> Result<JoinToken, Error> {
+    let secret = hex::encode(draw::<SECRET_BYTES>()?);
+    let now = cluster_seconds(meta).await;
+    let add = |records: &mut Records| {
+        records.tokens.add(&secret, invitation, owner, now)?;
+        let record = match unstored {
+            Some(record) => record,
+            None => records.cluster()?,
+        };
+        Ok(record.signing(Port::Clients).fingerprint())
+    };
+    let fingerprint = Records::update(meta, add).await?;
+    Ok(JoinToken { fingerprint, secret, address: address.to_owned() })
+}
+
+/// The cluster time in seconds. TLS knows nothing of the steps of a cluster for tests.
+async fn cluster_seconds(meta: &Access) -> u64 {
+    let clock = &meta.environment().clock;
+    (clock.stamp_ms().await / 1000).saturating_sub(clock.stepped().as_secs())
 }
 
 fn check_covers(names: &NameConstraints, members: &[Member]) -> Result<(), Error> {

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 use synod_api::synod::monitoring::v1::backup_records_client::BackupRecordsClient;
 use synod_api::synod::monitoring::v1::{AddBackupRequest, BackupRecord};
-use synod_backup::Backup;
+use synod_backup::Created;
 use synod_cli::connection::Cluster;
 use synod_client::{Error, Kind};
 use tokio::time::timeout;
@@ -14,8 +14,8 @@ use tonic::Code;
 const RECORD_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A failure is only a warning: the backup is good without its record.
-pub(super) async fn record(cluster: &Cluster, backup: &Backup, directory: &Path) {
-    let (name, manifest) = (backup.name(), backup.manifest());
+pub(super) async fn record(cluster: &Cluster, backup: &Created, directory: &Path) {
+    let Created { name, manifest, .. } = backup;
     let directory = std::path::absolute(directory).unwrap_or_else(|_| directory.to_owned());
     let record = BackupRecord {
         name: name.to_owned(),

@@ -1,145 +1,160 @@
-//! Backs up a running cluster, or the key space whose port the endpoints are.
+//! Has a running member write a backup, and serves its requests to the directory.
 
-use super::cluster::ClusterExport;
-use super::files::Read;
-use super::{Create, Written, without_origin};
-use crate::backup::export::{Export, NotStored};
+use super::{Create, incomplete};
 use crate::backup::refused;
-use synod_access::CLUSTER_VERSION_MIN;
-use synod_api::etcdserverpb::StatusRequest;
-use synod_api::etcdserverpb::maintenance_client::MaintenanceClient;
+use bytes::Bytes;
+use futures::stream::try_unfold;
+use futures::{Stream, TryStreamExt};
+use std::mem::replace;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
 use synod_api::synod::backup::v1::backup_client::BackupClient;
-use synod_api::synod::backup::v1::{self as pb, ExportKeySpaceRequest, ExportRequest};
-use synod_backup::{BackupDirectory, BackupWriter};
-use synod_cli::Global;
+use synod_api::synod::backup::v1::create_request::Kind as Sent;
+use synod_api::synod::backup::v1::{CreateOptions, CreateRequest, CreateResponse, ResponsePiece};
+use synod_backup::DirectoryWriter;
+use synod_backup::repository::Request;
+use synod_backup_server::Encryption;
 use synod_cli::connection::Cluster;
 use synod_cli::problem::Problem;
-use synod_client::{Kind, UserChannel};
-use tonic::{Code, Response, Status};
+use synod_client::Kind;
+use tokio::sync::mpsc::error::SendTimeoutError;
+use tokio::sync::mpsc::{self, Sender};
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::{Code, Status, Streaming};
+
+/// The requests that are served at a time. Their syncs then overlap.
+const OPEN_REQUESTS_MAX: usize = 8;
+
+/// The bytes of a response in one message, far below any member's limit for requests.
+const PIECE_BYTES: usize = 64 << 10;
+
+/// How often the command sends a keep-alive while it reads the earlier backups, and looks whether the member is silent.
+const TICK: Duration = Duration::from_millis(250);
+
+/// How long the member may take no message. It waits as long for the command.
+const SEND_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Saves everything that the endpoints serve, or only one key space.
 pub(super) async fn save(
-    directory: &BackupDirectory,
+    writer: &Arc<DirectoryWriter>,
     cluster: &Cluster,
-    global: &Global,
-    flags: &Create,
-) -> Result<(Written, Read), Problem> {
-    let only = flags.keyspace.as_deref();
-    if only.is_none()
-        && let Some(export) = ClusterExport::open(cluster).await?
-    {
-        return export.save(directory, flags).await;
-    }
-    let (own, source) = export_port(cluster, global).await?;
-    let source = supported(source)?;
-    let export = match (only, &own.key_space) {
-        (Some(name), Some(served)) if served.name != name => {
-            return Err(Problem::Refused(format!(
-                "this is the port of the key space {}: use that of {name}, or of the cluster",
-                served.name
-            )));
-        }
-        (_, Some(_)) => own,
-        (Some(name), None) => {
-            // Only its first response was needed.
-            drop(own);
-            export_key_space(cluster, global, name).await?
-        }
-        (None, None) => return Err(too_old()),
+    options: CreateOptions,
+) -> Result<(), Problem> {
+    let (to_member, from_member) = open(cluster, options).await?;
+    let serve = |request| {
+        let writer = Arc::clone(writer);
+        let served = spawn_blocking(move || writer.serve(request).map_err(refused));
+        async { served.await.expect("the writer does not panic") }
     };
-    let mut writer = directory.begin().map_err(refused)?;
-    export.store(&mut writer).await.map_err(without_origin)?;
-    Ok((written(writer, source), Read::default()))
-}
-
-/// The cluster that a member has described, unless its release may have parts that this command would miss.
-pub(super) fn supported(source: Option<pb::Cluster>) -> Result<pb::Cluster, Problem> {
-    source.filter(|source| source.version >= CLUSTER_VERSION_MIN).ok_or_else(too_old)
-}
-
-fn too_old() -> Problem {
-    Problem::Refused(format!(
-        "the cluster's version is below {CLUSTER_VERSION_MIN}: back it up with the command of its own release"
-    ))
-}
-
-pub(super) fn written(mut writer: BackupWriter, source: pb::Cluster) -> Written {
-    if source.is_one_moment {
-        writer.note_one_moment();
+    let requests = requests_in(from_member, cluster.timeout);
+    let mut responses = pin!(requests.map_ok(serve).try_buffered(OPEN_REQUESTS_MAX));
+    let mut progress = writer.progress();
+    loop {
+        let Ok(response) = timeout(TICK, responses.try_next()).await else {
+            // If the directory hangs, the member gives up.
+            if replace(&mut progress, writer.progress()) != progress {
+                _ = to_member.try_send(CreateRequest { kind: None });
+            }
+            continue;
+        };
+        let Some(response) = response? else { return Ok(()) };
+        respond(&to_member, response.unwrap_or_default()).await?;
     }
-    let settings = synod_backup::ClusterSettings {
-        defaults_version: source.defaults_version,
-        copies: source.copies,
-        shared: source.settings,
-    };
-    let predecessor = Some(source.predecessor).filter(|id| *id != 0);
-    let consensus = Some(source.consensus).filter(|name| !name.is_empty());
-    let origin =
-        synod_backup::Cluster { id: source.id, predecessor, consensus, settings: Some(settings) };
-    (writer, origin)
 }
 
-pub(super) fn client(channel: UserChannel) -> BackupClient<UserChannel> {
-    BackupClient::new(channel).max_decoding_message_size(usize::MAX)
-}
-
-/// Begins to export the keys of the port that the endpoints are.
-async fn export_port(
+/// Sends the options to the first member that takes them.
+async fn open(
     cluster: &Cluster,
-    global: &Global,
-) -> Result<(Export<'static>, Option<pb::Cluster>), Problem> {
-    let call =
-        |channel| async move { client(channel).export(ExportRequest {}).await.map_err(explain) };
-    let responses = cluster.call(Kind::Read, call).await?;
-    Export::of_member(responses, global.timeout).await.map_err(without_origin)
+    options: CreateOptions,
+) -> Result<(Sender<CreateRequest>, Streaming<CreateResponse>), Problem> {
+    let first = &CreateRequest { kind: Some(Sent::Options(options)) };
+    let call = |channel| async move {
+        let (to_member, stream) = mpsc::channel(OPEN_REQUESTS_MAX);
+        to_member.try_send(first.clone()).expect("the channel is new");
+        let mut client = BackupClient::new(channel).max_decoding_message_size(usize::MAX);
+        let opened = client.create(ReceiverStream::new(stream)).await.map_err(explain)?;
+        Ok(opened.map(|from_member| (to_member, from_member)))
+    };
+    cluster.call(Kind::Read, call).await
 }
 
-/// etcd does not know the call.
+/// During an upgrade, another member may know the call.
 fn explain(status: Status) -> Status {
     if status.code() != Code::Unimplemented {
         return status;
     }
-    let text = "the member is no Synod: use `etcdctl snapshot save`";
-    Status::new(Code::Unimplemented, text)
+    Status::unavailable(
+        "the member is no Synod of release 0.6 or later: use the command of its own release, or for an etcd \
+         `etcdctl snapshot save`",
+    )
 }
 
-/// Begins to export a team's key space.
-async fn export_key_space(
-    cluster: &Cluster,
-    global: &Global,
-    name: &str,
-) -> Result<Export<'static>, Problem> {
-    let call = |channel| async move {
-        let request = ExportKeySpaceRequest { name: name.to_owned() };
-        match client(channel).export_key_space(request).await {
-            Ok(responses) => Ok(responses.map(Ok)),
-            Err(status) if is_final(&status) => Ok(Response::new(Err(status))),
-            Err(status) => Err(status),
+/// The member's requests. It may be silent for `time_limit`. That is counted in ticks, so a pause of this process does not count.
+fn requests_in(
+    from_member: Streaming<CreateResponse>,
+    time_limit: Duration,
+) -> impl Stream<Item = Result<Request, Problem>> {
+    try_unfold(from_member, move |mut from_member| async move {
+        let mut silence = Duration::ZERO;
+        while silence <= time_limit {
+            let Ok(message) = timeout(TICK, from_member.message()).await else {
+                silence += TICK;
+                continue;
+            };
+            let Some(CreateResponse { request }) = message.map_err(problem_of)? else {
+                return Ok(None);
+            };
+            if !request.is_empty() {
+                let request = Request::decode(&request).map_err(|error| {
+                    incomplete(format!("a message of the member cannot be understood ({error})"))
+                })?;
+                return Ok(Some((request, from_member)));
+            }
+            silence = Duration::ZERO;
         }
-    };
-    let reason = match cluster.call(Kind::Read, call).await {
-        Ok(Ok(responses)) => {
-            return Ok(Export::of_member(responses, global.timeout)
-                .await
-                .map_err(without_origin)?
-                .0);
-        }
-        Ok(Err(status)) if status.code() == Code::NotFound => {
-            return Err(Problem::Refused(format!("there is no key space {name}")));
-        }
-        Ok(Err(status)) => status.message().trim_start_matches("synod: ").to_owned(),
-        Err(problem) => problem.to_string(),
-    };
-    Err(without_origin(NotStored::Incomplete(reason)))
+        Err(incomplete("the member sends nothing any more"))
+    })
 }
 
-/// Whether an error is about the key space, not about the connection or the user.
-fn is_final(status: &Status) -> bool {
-    matches!(status.code(), Code::NotFound | Code::FailedPrecondition)
+fn problem_of(status: Status) -> Problem {
+    let cause = status.message().trim_start_matches("synod: ");
+    match status.code() {
+        Code::FailedPrecondition => Problem::Refused(cause.to_owned()),
+        _ => incomplete(cause),
+    }
 }
 
-/// The id that clients of the endpoints see.
-pub(in crate::backup) async fn cluster_id(cluster: &Cluster) -> Result<u64, Problem> {
-    let status = |channel| async { MaintenanceClient::new(channel).status(StatusRequest {}).await };
-    Ok(cluster.call(Kind::Read, status).await?.header.map_or(0, |header| header.cluster_id))
+async fn respond(to_member: &Sender<CreateRequest>, mut response: Bytes) -> Result<(), Problem> {
+    loop {
+        let bytes = response.split_to(response.len().min(PIECE_BYTES));
+        let is_continued = !response.is_empty();
+        let kind = Some(Sent::Piece(ResponsePiece { bytes, is_continued }));
+        match to_member.send_timeout(CreateRequest { kind }, SEND_TIMEOUT).await {
+            Ok(()) if is_continued => {}
+            // If the call has ended, the member's last message says why.
+            Ok(()) | Err(SendTimeoutError::Closed(_)) => return Ok(()),
+            Err(SendTimeoutError::Timeout(_)) => {
+                return Err(incomplete("the member takes nothing any more"));
+            }
+        }
+    }
+}
+
+impl Create {
+    pub(super) fn options(&self, encryption: Encryption) -> CreateOptions {
+        CreateOptions {
+            key_space: self.keyspace.clone().unwrap_or_default(),
+            skip_files: self.skip_files,
+            skip_streams: self.skip_streams,
+            skip_lost_files: self.skip_lost_files,
+            no_encryption: matches!(encryption, Encryption::Off),
+            recovery_key: match encryption {
+                Encryption::By(key) => Bytes::copy_from_slice(&key.0),
+                Encryption::ByCluster | Encryption::Off => Bytes::new(),
+            },
+        }
+    }
 }

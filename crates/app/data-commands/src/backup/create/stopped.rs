@@ -1,164 +1,176 @@
 //! Backs up the data directory of a stopped member.
 
-use super::{Create, Written, go_on_without, note_data_group, without_origin};
-use crate::backup::export::{Export, NotStored};
+use super::{Create, incomplete};
 use crate::backup::refused;
+use crate::owner::KeepOwner;
 use std::path::Path;
-use synod_access::KeySpaceSettings;
+use std::sync::Arc;
+use synod_access::{BackupSource, KeySpaceSettings};
 use synod_auth::Accounts;
-use synod_backup::{BackupDirectory, BackupWriter};
+use synod_backup::{BackupError, DirectoryWriter};
+use synod_backup_server::{
+    Encryption, FilesState, KeysState, ServiceState, States, back_up_stopped,
+};
 use synod_catalog::{LabelledGroup, Service, StreamGroups};
 use synod_cli::problem::Problem;
 use synod_consensus::GroupId;
+use synod_mvcc::Reader;
 use synod_node::recovery::StoppedMember;
 use synod_node::{StartError, StartErrorCause};
 
-/// Saves all that the member has, or only one key space.
-pub(super) async fn save(
-    directory: &BackupDirectory,
+/// Saves all that the member has, or only one key space. Call it on a blocking thread.
+pub(super) fn save(
+    writer: Arc<DirectoryWriter>,
     data: &Path,
-    flags: &Create,
+    (flags, encryption): (&Create, Encryption),
     services: &[&'static Service],
-) -> Result<Written, Problem> {
-    let only = flags.keyspace.as_deref();
-    let unusable = |cause| Problem::Refused(describe(data, cause));
-    let config = StoppedMember::config_of(data, services).map_err(unusable)?;
-    let member = StoppedMember::open(&config).map_err(unusable)?;
-    let source = member.source().map_err(unusable)?;
-    let origin = only.map(|name| {
-        let found = source.key_spaces.iter().find(|it| it.name == name);
-        found.ok_or_else(|| unusable(StartErrorCause::KeySpaceElsewhere(name.to_owned())))
-    });
-    let first = export(&member, data, origin.transpose()?).map_err(Problem::Refused)?;
-    let mut writer = directory.begin().map_err(refused)?;
-    first.store(&mut writer).await.map_err(without_origin)?;
-    for key_space in source.key_spaces.iter().filter(|_| only.is_none()) {
-        if let Err(error) = store(&mut writer, export(&member, data, Some(key_space))).await {
-            go_on_without(&mut writer, &key_space.name, error)?;
-        }
+) -> Result<(), Problem> {
+    let directories = flags.messages_from.iter().map(AsRef::as_ref).chain([data]);
+    let _owners: Vec<_> = directories.map(KeepOwner).collect();
+    let member = Member::open(data, services).map_err(Problem::Refused)?;
+    let source = member.source().map_err(Problem::Refused)?;
+    let others = flags.messages_from.iter().map(|path| Member::open_other(path, source.cluster));
+    let others = others.collect::<Result<Vec<_>, _>>().map_err(Problem::Refused)?;
+    let states = match &flags.keyspace {
+        Some(name) => member.key_space_alone(source, name),
+        None => member.cluster(source, &others, flags.skip_streams),
+    };
+    let states = states.map_err(Problem::Refused)?;
+    if let Err(reason) = &states.origin.state {
+        return Err(Problem::Refused(reason.clone()));
     }
-    if only.is_none() {
-        let groups = member.labelled_groups().map_err(unusable)?;
-        for &(service, group) in source.services.iter().filter(|(it, _)| !it.has_chunks()) {
-            if flags.skip_streams && service.name == StreamGroups::SERVICE {
-                writer.leave_out_service(service.name);
-                continue;
+    back_up_stopped(writer, states, member.stopped.meta(), encryption).map_err(
+        |error| match error {
+            BackupError::Source(cause) => incomplete(cause),
+            error => refused(error),
+        },
+    )
+}
+
+/// A data directory. Its errors are texts for the operator.
+struct Member<'a> {
+    stopped: StoppedMember,
+    data: &'a Path,
+}
+
+impl<'a> Member<'a> {
+    fn open(data: &'a Path, services: &[&'static Service]) -> Result<Self, String> {
+        let config = StoppedMember::config_of(data, services);
+        let stopped = config.and_then(|config| StoppedMember::open(&config));
+        Ok(Self { stopped: stopped.map_err(|cause| describe(data, cause))?, data })
+    }
+
+    /// Opens another member of a cluster. Only its groups are read, by their ids.
+    fn open_other(data: &'a Path, cluster: u64) -> Result<Self, String> {
+        let other = Self::open(data, &[])?;
+        if other.source()?.cluster != cluster {
+            return Err(format!("--messages-from: {} belongs to another cluster", data.display()));
+        }
+        Ok(other)
+    }
+
+    fn source(&self) -> Result<BackupSource, String> {
+        self.stopped.source().map_err(|cause| describe(self.data, cause))
+    }
+
+    fn key_space_alone(&self, source: BackupSource, name: &str) -> Result<States, String> {
+        let found = source.key_spaces.iter().find(|key_space| key_space.name == name).cloned();
+        let absent = || describe(self.data, StartErrorCause::KeySpaceElsewhere(name.to_owned()));
+        Ok(States::of_key_space(source, self.keys(Some(found.ok_or_else(absent)?))))
+    }
+
+    fn cluster(
+        &self,
+        source: BackupSource,
+        others: &[Self],
+        skips_streams: bool,
+    ) -> Result<States, String> {
+        let groups = self.stopped.labelled_groups().map_err(|cause| describe(self.data, cause))?;
+        let origin = self.keys(None);
+        let key_spaces = source.key_spaces.iter().map(|it| self.keys(Some(it.clone()))).collect();
+        let mut services = Vec::new();
+        for &(service, group) in &source.services {
+            let is_skipped = skips_streams && service.name == StreamGroups::SERVICE;
+            if !service.has_chunks() && !is_skipped {
+                services.push(self.service(service, group, &groups, others)?);
             }
-            store_service(&mut writer, (&member, data), service, group).await?;
-            let own = groups.iter().filter(|it| it.label.service == service);
-            let own: Vec<_> = own.filter(|it| it.label.data_group.is_some()).collect();
-            store_data_groups(&mut writer, (&member, data), &own, flags).await?;
         }
-        let mut of_files = groups.iter().filter(|it| it.label.service.has_chunks());
-        if source.is_restore_pending || of_files.any(|it| may_have_files(&member, it.id)) {
-            writer.leave_out_files();
+        // One member may lack chunks, so its files are not saved.
+        let mut of_files = groups.iter().filter(|group| group.label.service.has_chunks());
+        let has_files = source.is_restore_pending || of_files.any(|it| self.may_have_files(it.id));
+        let files = if has_files { FilesState::LeftOut } else { FilesState::None };
+        Ok(States { source, is_one_moment: false, origin, key_spaces, services, files })
+    }
+
+    /// A key space, or the cluster's own keys.
+    fn keys(&self, settings: Option<KeySpaceSettings>) -> KeysState {
+        let group = settings.as_ref().map_or(GroupId::DEFAULT, |key_space| key_space.group);
+        let name = settings.as_ref().map_or("of the cluster", |key_space| &key_space.name);
+        let found = self.export(group, &format!("the key space {name}"));
+        match found.and_then(|found| found.ok_or_else(|| self.where_else(name))) {
+            Ok((accounts, state)) => KeysState { settings, accounts, state: Ok(Box::new(state)) },
+            Err(reason) => {
+                KeysState { settings, accounts: Accounts::default(), state: Err(reason) }
+            }
         }
     }
-    Ok((writer, synod_backup_server::cluster_of(&source)))
-}
 
-/// Stores the group of a service, which every member should have.
-async fn store_service(
-    writer: &mut BackupWriter,
-    (member, data): (&StoppedMember, &Path),
-    service: &Service,
-    group: GroupId,
-) -> Result<(), Problem> {
-    let name = service.group_names.short;
-    let absent = || format!("{} has no replica of the {name}: use another member", data.display());
-    let export = export_group(member, data, group).and_then(|it| it.ok_or_else(absent));
-    export.map_err(Problem::Refused)?.store(writer).await.map_err(without_origin)?;
-    writer.mark_as_service(service.name);
-    Ok(())
-}
-
-/// Takes each data group from the first member that has it.
-async fn store_data_groups(
-    writer: &mut BackupWriter,
-    (member, data): (&StoppedMember, &Path),
-    groups: &[&LabelledGroup],
-    flags: &Create,
-) -> Result<(), Problem> {
-    if groups.is_empty() {
-        return Ok(());
+    /// Says which members have a key space that this one lacks.
+    fn where_else(&self, name: &str) -> String {
+        match self.stopped.absent_key_spaces() {
+            Ok(absent) => {
+                let wanted = absent.iter().filter(|key_space| key_space.name == name);
+                let place: String = wanted.map(ToString::to_string).collect();
+                format!("{} has no replica; {place}", self.data.display())
+            }
+            Err(cause) => describe(self.data, cause),
+        }
     }
-    let others =
-        flags.messages_from.iter().map(|path| Ok((open_other(member, path)?, path.as_path())));
-    let others = others.collect::<Result<Vec<_>, String>>().map_err(Problem::Refused)?;
-    for &&LabelledGroup { id: group, .. } in groups {
-        let mut members = [(member, data)].into_iter().chain(others.iter().map(|it| (&it.0, it.1)));
-        let export = members.find_map(|(it, path)| export_group(it, path, group).transpose());
-        let absent =
-            || Err("no replica of it was read: add other members with --messages-from".to_owned());
-        let stored = store(writer, export.unwrap_or_else(absent)).await;
-        note_data_group(writer, group.0, stored)?;
+
+    /// Every member should have the service group. Each data group comes from the first member that has it.
+    fn service(
+        &self,
+        service: &'static Service,
+        group: GroupId,
+        groups: &[LabelledGroup],
+        others: &[Self],
+    ) -> Result<ServiceState, String> {
+        let (path, name) = (self.data.display(), service.group_names.short);
+        let absent = || format!("{path} has no replica of the {name}: use another member");
+        let state = self.state(group).ok_or_else(absent)??;
+        let data_state = |group| {
+            let found = [self].into_iter().chain(others).find_map(|member| member.state(group));
+            let absent = "no replica of it was read: add other members with --messages-from";
+            let state = found.unwrap_or_else(|| Err(absent.to_owned()));
+            (group, state.map(|state| Box::new(state) as _))
+        };
+        let own = groups.iter().filter(|group| group.label.service == service);
+        let data = own.filter(|it| it.label.data_group.is_some()).map(|it| data_state(it.id));
+        Ok(ServiceState { service, group, state: Ok(state), data: data.collect() })
     }
-    Ok(())
-}
 
-/// Opens another member of the same cluster.
-fn open_other(first: &StoppedMember, data: &Path) -> Result<StoppedMember, String> {
-    // Only its groups are read, by their ids.
-    let opened =
-        StoppedMember::config_of(data, &[]).and_then(|config| StoppedMember::open(&config));
-    let other = opened.map_err(|cause| describe(data, cause))?;
-    let cluster = |member: &StoppedMember| member.source().ok().map(|source| source.cluster);
-    if cluster(&other) != cluster(first) {
-        return Err(format!("--messages-from: {} belongs to another cluster", data.display()));
+    /// The state of a group without users of its own; `None` if the member has no replica.
+    fn state(&self, group: GroupId) -> Option<Result<Reader, String>> {
+        let found = self.export(group, &format!("group {}", group.0)).transpose()?;
+        Some(found.map(|(_, state)| state))
     }
-    Ok(other)
-}
 
-/// Exports a group without users of its own; `None` if the member has no replica.
-fn export_group(
-    member: &StoppedMember,
-    data: &Path,
-    group: GroupId,
-) -> Result<Option<Export<'static>>, String> {
-    let state = member.export(group).map_err(|cause| describe(data, cause))?;
-    if state.as_ref().is_some_and(|(_, state)| state.intents() > 0) {
-        eprintln!(
-            "synod: group {} has open transactions, which a restore aborts: the backup may cut a commit in half",
-            group.0
-        );
-    }
-    Ok(state.map(|(_, state)| Export::of_directory(None, &Accounts::default(), state)))
-}
-
-/// One member may lack chunks, so its files are not saved.
-fn may_have_files(member: &StoppedMember, group: GroupId) -> bool {
-    let is_empty = |(_, state)| synod_files_server::State(state).has_saved_records() == Ok(false);
-    !member.export(group).is_ok_and(|state| state.is_none_or(is_empty))
-}
-
-async fn store(
-    writer: &mut BackupWriter,
-    export: Result<Export<'static>, String>,
-) -> Result<(), NotStored> {
-    export.map_err(NotStored::Incomplete)?.store(writer).await.map(drop)
-}
-
-/// Exports a key space, or the cluster's own keys.
-fn export(
-    member: &StoppedMember,
-    data: &Path,
-    key_space: Option<&KeySpaceSettings>,
-) -> Result<Export<'static>, String> {
-    let group = key_space.map_or(GroupId::DEFAULT, |key_space| key_space.group);
-    if let Some((accounts, state)) = member.export(group).map_err(|cause| describe(data, cause))? {
-        if state.intents() > 0 {
+    /// `what` names the group in messages.
+    fn export(&self, group: GroupId, what: &str) -> Result<Option<(Accounts, Reader)>, String> {
+        let found = self.stopped.export(group).map_err(|cause| describe(self.data, cause))?;
+        if found.as_ref().is_some_and(|(_, state)| state.intents() > 0) {
             eprintln!(
-                "synod: the key space {} has open transactions, which a restore aborts: the backup may cut a \
-                 commit in half",
-                key_space.map_or("of the cluster", |it| &it.name)
+                "synod: {what} has open transactions, which a restore aborts: the backup may cut a commit in half"
             );
         }
-        return Ok(Export::of_directory(key_space, &accounts, state));
+        Ok(found)
     }
-    let absent = member.absent_key_spaces().map_err(|cause| describe(data, cause))?;
-    let own = absent.iter().filter(|it| key_space.is_some_and(|wanted| wanted.name == it.name));
-    let place: String = own.map(ToString::to_string).collect();
-    Err(format!("{} has no replica; {place}", data.display()))
+
+    fn may_have_files(&self, group: GroupId) -> bool {
+        let is_empty =
+            |(_, state)| synod_files_server::State(state).has_saved_records() == Ok(false);
+        !self.stopped.export(group).is_ok_and(|state| state.is_none_or(is_empty))
+    }
 }
 
 fn describe(data: &Path, cause: StartErrorCause) -> String {

@@ -2,20 +2,9 @@
 
 use clap::Args;
 use std::time::Duration;
-use synod_api::synod::backup::v1::{BackupSchedule, StoredRetention};
+use synod_api::synod::backup::v1::BackupSchedule;
+use synod_backup_server::defaults::{default_keep_all_ms, default_schedule, default_warn_after_ms};
 use synod_cli::duration::parse_days;
-
-const DAY_MS: u64 = 24 * 3600 * 1000;
-
-const EVERY_DEFAULT_MS: u64 = 30_000;
-const KEEP_DEFAULT_MS: u64 = 30 * DAY_MS;
-const VERIFY_EVERY_DEFAULT_MS: u64 = 30 * DAY_MS;
-
-/// How long every backup stays by default: mistakes of a Friday evening are found by Sunday.
-const KEEP_ALL_DEFAULT_MS: u64 = 2 * DAY_MS;
-
-/// What health allows by default beyond two intervals, for a failover or a large upload.
-const WARNING_MARGIN_MS: u64 = 4 * 60 * 1000;
 
 #[derive(Args, Clone, Debug, Default)]
 pub(super) struct DurationFlags {
@@ -66,51 +55,6 @@ impl DurationFlags {
     }
 }
 
-/// The schedule that flags change, for a store that the cluster does not back up to now. It keeps what either of them keeps.
-pub(super) fn continued(
-    current: Option<BackupSchedule>,
-    stored: StoredRetention,
-) -> Option<BackupSchedule> {
-    let StoredRetention { every_ms, keep_all_ms, keep_ms, .. } = stored;
-    match current {
-        Some(current) => Some(BackupSchedule {
-            keep_all_ms: current.keep_all_ms.max(keep_all_ms),
-            keep_ms: current.keep_ms.max(keep_ms),
-            ..current
-        }),
-        None if keep_ms == 0 => None,
-        None => {
-            let warn_after_ms = default_warn_after_ms(every_ms);
-            Some(BackupSchedule {
-                every_ms,
-                keep_all_ms,
-                keep_ms,
-                warn_after_ms,
-                ..default_schedule()
-            })
-        }
-    }
-}
-
-fn default_schedule() -> BackupSchedule {
-    BackupSchedule {
-        store: None,
-        every_ms: EVERY_DEFAULT_MS,
-        keep_all_ms: default_keep_all_ms(KEEP_DEFAULT_MS),
-        keep_ms: KEEP_DEFAULT_MS,
-        verify_every_ms: VERIFY_EVERY_DEFAULT_MS,
-        warn_after_ms: default_warn_after_ms(EVERY_DEFAULT_MS),
-    }
-}
-
-fn default_keep_all_ms(keep_ms: u64) -> u64 {
-    keep_ms.min(KEEP_ALL_DEFAULT_MS)
-}
-
-fn default_warn_after_ms(every_ms: u64) -> u64 {
-    every_ms.saturating_mul(2).saturating_add(WARNING_MARGIN_MS)
-}
-
 fn milliseconds(duration: Duration) -> u64 {
     duration.as_millis().try_into().unwrap_or(u64::MAX)
 }
@@ -118,6 +62,10 @@ fn milliseconds(duration: Duration) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use synod_api::synod::backup::v1::StoredRetention;
+    use synod_backup_server::defaults::continued;
+
+    const DAY_MS: u64 = 24 * 3600 * 1000;
 
     fn days(count: u64) -> Option<Duration> {
         Some(Duration::from_millis(count * DAY_MS))
@@ -167,6 +115,6 @@ mod tests {
         let long = DurationFlags { every: days(3), keep: days(90), ..DurationFlags::default() };
         let second = long.apply(Some(first));
         assert_eq!(second.keep_all_ms, 2 * DAY_MS);
-        assert_eq!(second.warn_after_ms, 6 * DAY_MS + WARNING_MARGIN_MS);
+        assert_eq!(second.warn_after_ms, 6 * DAY_MS + 4 * 60 * 1000);
     }
 }

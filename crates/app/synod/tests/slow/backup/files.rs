@@ -7,19 +7,15 @@ use member::{Member, config, name};
 use serde_json::json;
 use std::fs;
 use std::path::Path;
-use std::process::Output;
-use synod_api::synod::backup::v1::ExportFilesRequest;
-use synod_api::synod::backup::v1::export_files_response::Kind;
-use synod_api::synod::backup::v1::file_backup_client::FileBackupClient;
+use std::process::{Command as Process, Output};
 use synod_backup::BackupDirectory;
-use synod_consensus::{GroupId, LogIndex};
+use synod_consensus::LogIndex;
 use synod_files_server::{Conditions, RestoreItem, Saved};
-use synod_mvcc::{Command, Delete, KeyRange, RevisionPolicy, RevisionSkip};
+use synod_mvcc::{RevisionPolicy, RevisionSkip};
 use synod_node::bootstrap::RestoredFrom;
 use synod_node::{ClusterId, FirstMember, Node, RestoredState};
 use tempfile::TempDir;
 use tokio::sync::mpsc;
-use tokio_stream::wrappers::ReceiverStream;
 
 /// A directory, and the paths in it of backups and of two data directories.
 fn paths() -> (TempDir, [String; 3]) {
@@ -48,7 +44,6 @@ async fn a_restored_cluster_has_every_file_as_it_was_and_unchanged_ones_are_read
     let (_root, [backups, old, new]) = paths();
     let old = Member::start(old.as_ref()).await;
     assert_eq!(old.back_up(&backups), json!(null));
-    assert!(!Path::new(&backups).join("file-data").exists());
     old.create_bucket().await;
     old.files.create_bucket(&old.access, "empty").await.unwrap();
     for size in [0, 1, 4096, 4097, (1 << 20) + 1] {
@@ -222,11 +217,9 @@ async fn damaged_and_lost_objects_are_named_and_left_out_only_on_request() {
     old.delete("damaged").await;
     assert_eq!(json(&only("photos/damaged"))["restored"], 1);
 
-    let chunks =
-        fs::read_dir(Path::new(&backups).join("file-data")).unwrap().map(|it| it.unwrap().path());
-    let chunk = chunks.max_by_key(|path| fs::metadata(path).unwrap().len()).unwrap();
+    let chunk = super::largest_file(&backups, "objects");
     let mut content = fs::read(&chunk).unwrap();
-    content[500_000] ^= 1;
+    content[100] ^= 1;
     fs::write(&chunk, content).unwrap();
     assert_ends(&synod(&[], &["backup", "verify", &backups]), 1, chunk.to_str().unwrap());
     assert_ends(&restore(&backups, &new, &[]), 5, chunk.to_str().unwrap());
@@ -236,35 +229,30 @@ async fn damaged_and_lost_objects_are_named_and_left_out_only_on_request() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_export_has_one_moment_and_ends_only_if_its_hold_has_lasted() {
-    let (_root, [_, data, _]) = paths();
+async fn a_backup_takes_no_bytes_from_one_of_a_history_that_was_reverted() {
+    let (_root, [backups, data, new]) = paths();
+    let (beginning, copy) = (bytes(2 << 20), format!("{data}-copy"));
     let member = Member::start(data.as_ref()).await;
     member.create_bucket().await;
-    let channel = tonic::transport::Endpoint::from_shared(member.endpoint.clone()).unwrap();
-    let mut client = FileBackupClient::new(channel.connect().await.unwrap());
-    for ends_hold in [false, true] {
-        member.put("key", b"old").await;
-        let (requests, stream) = mpsc::channel(1);
-        let mut responses =
-            client.export_files(ReceiverStream::new(stream)).await.unwrap().into_inner();
-        let mut next = async || responses.message().await.map(|it| it.unwrap().kind.unwrap());
-        assert!(matches!(next().await, Ok(Kind::Page(page)) if page.records.len() == 2));
-        member.put("key", b"new").await;
-        if ends_hold {
-            let meta = member.access.in_group(GroupId::META).reader_now().unwrap();
-            let group = synod_files_server::FILES.group(&meta).unwrap().unwrap();
-            let holds = Delete { range: KeyRange::prefix("h"), want_previous: false };
-            member.access.in_group(group).propose(&Command::Delete(holds)).await.unwrap();
-        }
-        requests.send(ExportFilesRequest { wanted: vec![1] }).await.unwrap();
-        assert_eq!(next().await.unwrap(), Kind::Data("old".into()));
-        match next().await {
-            Err(status) => {
-                assert!(ends_hold && status.message().contains("stopped keeping"), "{status}")
-            }
-            Ok(kind) => assert!(!ends_hold && matches!(kind, Kind::End(_))),
-        }
+    member.put("longer", &beginning).await;
+    member.put("equal", &beginning).await;
+    member.stop().await;
+    assert!(Process::new("cp").args(["-a", &data, &copy]).status().unwrap().success());
+    for (data, ends) in [(&data, ["undone", "undone"]), (&copy, ["kept for good", "kept!!"])] {
+        let member = Member::start(data.as_ref()).await;
+        member.append("longer", ends[0].as_bytes()).await;
+        member.append("equal", ends[1].as_bytes()).await;
+        assert_eq!(member.back_up(&backups)["read_objects"], 2);
+        member.stop().await;
     }
+    let member = Member::start(copy.as_ref()).await;
+    member.append("longer", b"!").await;
+    assert_eq!(member.back_up(&backups)["read_bytes"], 1, "its own history is continued");
+
+    json(&restore(&backups, &new, &[]));
+    let contents = Member::start(new.as_ref()).await.contents().await;
+    let ends = contents.values().filter_map(|(_, bytes)| bytes.strip_prefix(&beginning[..]));
+    assert!(ends.eq([&b"kept!!"[..], b"kept for good!"]));
 }
 
 /// The sample was written when this format was new.

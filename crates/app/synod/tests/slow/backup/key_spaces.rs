@@ -5,7 +5,7 @@ use crate::common::command::{json, restore, synod};
 use crate::common::teams::{Team, add_member, assert_ends, at};
 use crate::common::until_some;
 use serde_json::json;
-use std::path::Path;
+use synod_backup::BackupDirectory;
 
 const TEAM_ROOT: [&str; 2] = ["--user", "root:of-orders"];
 
@@ -101,8 +101,9 @@ fn a_restore_from_a_damaged_part_leaves_nothing_behind() {
     let (cluster, backups) = started("raft", &["n1"]);
     Team::create(&cluster, "orders", &[]);
     json(&at(&cluster, 0, &["backup", "create", &backups]));
-    let chunk = std::fs::read_dir(Path::new(&backups).join("part-chunks")).unwrap().next();
-    let chunk = chunk.unwrap().unwrap().path();
+    let backup = BackupDirectory::at(&backups).newest_cluster().unwrap();
+    let group = backup.manifest().key_space("orders").unwrap().source.group;
+    let chunk = super::largest_file(&backups, &format!("group {group}"));
     std::fs::write(&chunk, "damage").unwrap();
     let port = Team::free_port().to_string();
     let one =

@@ -6,6 +6,7 @@ use crate::common::command::{json, synod};
 use crate::common::teams::{Team, add_member, assert_ends, at};
 use crate::common::until_some;
 use serde_json::Value;
+use std::path::Path;
 
 /// Starts a node without the other members on its command line.
 fn start_alone(cluster: &mut Cluster, node: usize) {
@@ -91,6 +92,42 @@ fn recovery_names_the_key_spaces_that_it_would_lose_and_another_survivor_saves_t
     assert_eq!(only_member(&cluster, survivor)["name"], cluster.nodes[survivor].name);
     json(&at(&cluster, survivor, &["backup", "restore", &backups, "--keyspace", "orders"]));
     assert_eq!(orders.owner(&cluster, survivor, &[]), "orders");
+}
+
+#[test]
+fn recovery_continues_from_the_survivor_with_the_newest_writes() {
+    for protocol in ["raft", "paxos"] {
+        let (mut cluster, _) = started(protocol, &["n1", "n2", "n3", "n4", "n5"]);
+        let (ahead, behind) = (3, 4);
+        json(&at(&cluster, behind, &["put", "key", "old"]));
+        cluster.nodes[behind].kill();
+        let put = || at(&cluster, ahead, &["put", "key", "new"]).status.success().then_some(());
+        until_some("a write without n5", put);
+        cluster.nodes[..behind].iter_mut().for_each(|node| node.kill());
+        let data = [ahead, behind].map(|node| cluster.nodes[node].data.clone());
+        let recover = |data: &Path, flags: &[&str]| {
+            synod(&[], &[&["recover", "--data-dir", data.to_str().unwrap()], flags].concat())
+        };
+        assert_ends(&recover(&data[1], &[]), 0, "has heard of no other survivor");
+
+        cluster.launch(ahead);
+        cluster.launch(behind);
+        let have_met = || data.iter().all(|data| data.join("survivors").exists()).then_some(());
+        until_some("the survivors meet", have_met);
+        cluster.nodes[ahead..].iter_mut().for_each(|node| node.kill());
+        assert_ends(&recover(&data[1], &[]), 0, "Continue from n4");
+        assert_ends(&recover(&data[1], &[]), 0, "1 (keys)");
+        assert_ends(&recover(&data[1], &["--confirm"]), 6, "--drop-writes-of n4");
+        assert_ends(&recover(&data[0], &[]), 0, "Continue from this member");
+        assert_ends(&recover(&data[0], &["--confirm"]), 0, "only member");
+        cluster.restart(ahead);
+        assert_ends(&at(&cluster, ahead, &["get", "key"]), 0, "new");
+        until_some("the answers are deleted", || {
+            (!data[0].join("survivors").exists()).then_some(())
+        });
+        cluster.nodes[ahead].kill();
+        assert_ends(&recover(&data[1], &["--confirm", "--drop-writes-of", "n4"]), 0, "only member");
+    }
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use super::{REFUSED, ROOT, add_ann, as_root, exit_code, start_with_root};
 use crate::common::cluster::{Cluster, PROTOCOLS};
 use crate::common::command::{json, restore, synod};
+use crate::common::teams::assert_ends;
 use serde_json::{Value, json};
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -53,4 +54,60 @@ fn a_restore_keeps_rights_to_files_and_with_the_master_secret_access_keys() {
     assert_eq!(keys(&with), keys(&cluster));
     as_root(&with, &["user", "key", "export-secret", &path("again")]);
     assert_eq!(fs::read(path("again")).unwrap(), fs::read(&secret).unwrap());
+}
+
+#[test]
+fn only_an_encrypted_backup_has_the_access_keys_and_both_kinds_say_so() {
+    let mut cluster = Cluster::plan(PROTOCOLS[0], &["n1"]);
+    start_with_root(&mut cluster);
+    printed(&cluster, ROOT, &["user", "key", "create", "root"]);
+    let keys = |cluster: &Cluster| printed(cluster, ROOT, &["user", "key", "list", "root"]);
+    let path = |name| cluster.directory.path().join(name).to_str().unwrap().to_owned();
+    let (backups, key, other, unused) =
+        (path("backups"), path("key"), path("other"), path("unused"));
+    fs::write(&key, "ab".repeat(32)).unwrap();
+    fs::write(&other, "cd".repeat(32)).unwrap();
+    let run = |words: &[&str]| {
+        synod(&cluster.endpoints(), &[&["--user", ROOT, "backup"], words].concat())
+    };
+    for words in [["create", &backups], ["verify", &backups]] {
+        assert_ends(&run(&words), 0, "leaves out the cluster's secrets: those of access keys");
+    }
+    assert_ends(
+        &run(&["create", &backups, "--recovery-key-file", &key]),
+        0,
+        "needs the recovery key",
+    );
+    assert_ends(&run(&["verify", &backups]), 0, "needs the recovery key");
+    assert_ends(
+        &run(&["verify", &backups, "--recovery-key-file", &other]),
+        1,
+        "this key has the id",
+    );
+    assert_eq!(
+        json(&run(&["remove", &backups, "--keep", "1"]))["removed"].as_array().unwrap().len(),
+        1
+    );
+    assert_ends(
+        &run(&["restore", &backups, "--data-dir", &unused]),
+        REFUSED,
+        "--recovery-key-file",
+    );
+
+    let mut new = Cluster::plan(PROTOCOLS[0], &["n1"]);
+    restore(&new, &backups, &["--recovery-key-file", &key]);
+    new.start_all();
+    assert_eq!(keys(&new), keys(&cluster));
+    // The restored cluster has the key, and uses it by default, also while it is stopped.
+    let id = &json(&run(&["list", &backups]))[0]["recovery_key_id"];
+    let again = ["backup", "create", &backups, "--no-encryption"];
+    assert!(id.is_string() && printed(&new, ROOT, &again[..3])["recovery_key_id"] == *id);
+    assert!(printed(&new, ROOT, &again)["recovery_key_id"].is_null());
+    new.nodes[0].kill();
+    let stopped = run(&["create", &backups, "--data-dir", new.nodes[0].data.to_str().unwrap()]);
+    assert_eq!(json(&stopped)["recovery_key_id"], *id);
+    let mut third = Cluster::plan(PROTOCOLS[0], &["n1"]);
+    restore(&third, &backups, &["--recovery-key-file", &key]);
+    third.start_all();
+    assert_eq!(keys(&third), keys(&cluster));
 }

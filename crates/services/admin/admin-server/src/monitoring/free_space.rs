@@ -2,9 +2,9 @@
 
 use super::machine;
 use crate::limits::{FREE_SPACE_INTERVAL, FREE_SPACE_SAMPLES_MAX};
+use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
 use tokio::time::{Instant, sleep};
 
 #[derive(Clone, Copy)]
@@ -40,7 +40,7 @@ impl FreeSpaceHistory {
     }
 
     fn add(&self, bytes: u64) {
-        let mut samples = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut samples = self.0.lock();
         if samples.len() == FREE_SPACE_SAMPLES_MAX {
             samples.pop_front();
         }
@@ -49,7 +49,7 @@ impl FreeSpaceHistory {
 
     /// It is 0 without samples.
     pub(super) fn lowest_bytes(&self) -> u64 {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).iter().copied().min().unwrap_or(0)
+        self.0.lock().iter().copied().min().unwrap_or(0)
     }
 }
 

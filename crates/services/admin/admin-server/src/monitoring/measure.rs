@@ -45,8 +45,6 @@ pub struct NodeFacts {
     pub flags: Vec<FlagValue>,
     /// Its ports for the protocols other than etcd's.
     pub ports: Vec<Port>,
-    /// Whether it has `--files-key-file`.
-    pub has_files_key: bool,
 }
 
 impl fmt::Debug for NodeFacts {

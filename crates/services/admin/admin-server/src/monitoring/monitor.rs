@@ -22,10 +22,11 @@ use crate::settings::shared_settings;
 use crate::time::now_milliseconds;
 use bytes::{Buf, Bytes};
 use futures::future::join_all;
+use parking_lot::Mutex;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use std::{fmt, io};
 use synod_access::{Access, Calls, Failure, KnownMember, Overview, Peers, Service, serve_calls};
@@ -169,10 +170,6 @@ impl Monitor {
             () = self.0.probes.run(&self.0.node, &*self.0.peers) => {}
             () = self.watch() => {}
         }
-    }
-
-    pub(crate) fn has_files_key(&self) -> bool {
-        self.0.meter.facts.has_files_key
     }
 
     pub(super) async fn health(&self, is_fresh: bool) -> Result<Arc<Health>, Failure> {

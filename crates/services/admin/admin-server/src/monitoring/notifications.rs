@@ -7,8 +7,8 @@
 use super::outside;
 use crate::limits::{NOTIFICATION_PAUSE, NOTIFICATIONS_WAITING_MAX};
 use crate::settings::{ALERT_WEBHOOK, local_settings};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::VecDeque;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use synod_access::{Access, FindingKind, MemberProblem};
 use synod_api::synod::monitoring::v1::PastFinding;
@@ -56,7 +56,7 @@ impl Notifications {
     }
 
     fn waiting(&self) -> MutexGuard<'_, VecDeque<String>> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+        self.waiting.lock()
     }
 }
 

@@ -7,9 +7,9 @@ use crate::limits::{
 };
 use crate::settings::{PROBE_PORTS, local_settings};
 use futures::future::join_all;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use synod_access::{Access, Calls, Member, Peers, Service};
 use synod_consensus::StoreId;
 use synod_frontend::GRPC_PROTOCOL;
@@ -66,7 +66,7 @@ impl Probes {
     }
 
     fn failures(&self) -> MutexGuard<'_, BTreeMap<(u64, Target), u32>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -1,8 +1,8 @@
 //! The warnings about the quotas of topics, tables and buckets. Health shows those of the last measurement, so it measures nothing.
 
 use crate::limits::MEASUREMENT_GRACE;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use synod_service::growth::Growth;
 use synod_service::quota::nearly_full;
 use synod_service::{Finding, RunningServices};
@@ -33,6 +33,6 @@ impl QuotaWarnings {
     }
 
     fn by_service(&self) -> MutexGuard<'_, BTreeMap<usize, Vec<Finding>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }

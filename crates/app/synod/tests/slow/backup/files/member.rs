@@ -142,6 +142,12 @@ impl Member {
         files.complete_upload(access, &name(key), upload, &completion).await.unwrap();
     }
 
+    pub(super) async fn append(&self, key: &str, bytes: &[u8]) {
+        let mut stream = self.files.append(&self.access, name(key)).await.unwrap();
+        stream.write(bytes).await.unwrap();
+        stream.commit().await.unwrap();
+    }
+
     pub(super) async fn delete(&self, key: &str) {
         self.files.delete(&self.access, &Deletion::of(name(key))).await.unwrap();
     }

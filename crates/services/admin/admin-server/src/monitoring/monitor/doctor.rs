@@ -9,8 +9,9 @@ use crate::limits::{
     DESCRIBED_METRICS_BYTES_MAX, DIAGNOSIS_SECONDS_DEFAULT, DOCTOR_REPORT_TIMEOUT,
     LATEST_DIAGNOSIS_AGE_MAX, MEASUREMENT_GRACE,
 };
+use parking_lot::MutexGuard;
 use std::collections::BTreeMap;
-use std::sync::{Arc, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use synod_access::{Failure, KnownMember};
 use synod_api::synod::monitoring::v1 as pb;
@@ -111,7 +112,7 @@ impl Monitor {
 
 impl Shared {
     fn latest(&self, past_seconds: u32) -> MutexGuard<'_, Latest> {
-        self.latest[usize::from(past_seconds > 0)].lock().unwrap_or_else(PoisonError::into_inner)
+        self.latest[usize::from(past_seconds > 0)].lock()
     }
 
     async fn collect_requests(&self, seconds: u16) -> Result<Requests, Failure> {

@@ -6,8 +6,8 @@ use crate::monitoring::own_problems::expired_for_clients;
 use crate::monitoring::readiness::{self, Ability, Lack};
 use crate::monitoring::reports::State;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, PoisonError};
 use std::time::Instant;
 use synod_access::{CallFuture, Failure, Judge};
 use synod_consensus::{GroupId, StoreId};
@@ -65,7 +65,7 @@ impl Shared {
         let problems = self.node.environment().problems.current();
         let problems: Vec<_> = problems.into_iter().map(Into::into).collect();
         let lacks = readiness::lacks_of(self.peers.store().0, &groups, &problems);
-        let mut since = self.lacking_since.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut since = self.lacking_since.lock();
         since.retain(|lack, _| lacks.contains(lack));
         let has_lasted = |lack: &Lack| {
             since.entry(*lack).or_insert_with(Instant::now).elapsed() >= UNREADY_AFTER

@@ -16,8 +16,8 @@ use crate::limits::{
 };
 use crate::settings::{ALERT_AFTER_SECONDS, ALERT_WEBHOOK, HEARTBEAT_URL, local_settings};
 use crate::time::now_milliseconds;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use synod_access::{Failure, FindingKind, MemberProblem};
 use synod_api::synod::monitoring::v1 as pb;
@@ -45,7 +45,7 @@ pub(super) struct Watch {
 
 impl Watch {
     pub(super) fn history(&self) -> MutexGuard<'_, History> {
-        self.history.lock().unwrap_or_else(PoisonError::into_inner)
+        self.history.lock()
     }
 }
 
