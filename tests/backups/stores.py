@@ -37,7 +37,10 @@ class Store:
 
     def words(self) -> list[str]:
         return [f"s3://{BUCKET}/{self.prefix}", f"--store-endpoint={self.endpoint}", f"--store-access-key-id={KEY.id}",
-                f"--store-secret-file={self.directory}/secret", f"--recovery-key-file={self.directory}/recovery-key"]
+                f"--store-secret-file={self.directory}/secret", self.key_flag()]
+
+    def key_flag(self) -> str:
+        return f"--recovery-key-file={self.directory}/recovery-key"
 
     def variables(self) -> dict[str, str]:
         return {"AWS_ENDPOINT_URL": self.endpoint, "AWS_ACCESS_KEY_ID": KEY.id, "AWS_SECRET_ACCESS_KEY": KEY.secret}

@@ -228,7 +228,7 @@ def test_rehearsal_in_the_same_location(run: Run) -> None:
         cluster.run("backup", "restore", *store.words(), "--prefix=key", "--as=copy")
         store.schedule(cluster)
         destroy(cluster)
-        ends(cluster, REFUSED, "--from-cluster", "restore", *store.words())
+        ends(cluster, REFUSED, f"the newest first: {own}", "restore", *store.words())
         store.restore(cluster, f"--from-cluster={own}")
         cluster.start("n1")
         assert cluster.run("get", "copy") == "production\n"
@@ -286,8 +286,9 @@ def test_bad_input(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
         store = dataclasses.replace(store, prefix="new key/zürich")
         shown = str(store.schedule(cluster)).encode()
         cluster.run("backup", "verify", *store.words())
-        cluster.run("backup", "create", "plain")
-        files = [cluster.directory / "n1/audit.log", cluster.directory / "n1.log", *cluster.directory.glob("plain/*/*")]
+        cluster.run("backup", "create", "encrypted")
+        files = [cluster.directory / "n1/audit.log", cluster.directory / "n1.log",
+                 *cluster.directory.glob("encrypted/*.backup")]
         everything = shown + b"".join(it.read_bytes() for it in files)
         assert b"bucket=offsite" in everything
         assert not [it for it in (store.gateway.key.secret.encode(), b"0badcafe", b"\x0b\xad\xca\xfe" * 8)

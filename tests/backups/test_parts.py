@@ -13,7 +13,7 @@ from tests.backups import stores
 from tests.backups.stores import back_up, second_synod
 from tests.files.buckets import BY_DEFAULT, Bucket
 from tests.harness.checks import eventually, wait_for
-from tests.harness.cluster import BUCKET, Cluster
+from tests.harness.cluster import BUCKET, MASTER_KEY_FILE, Cluster
 from tests.harness.run import Run
 from tests.harness.s3 import KIB, MIB, Content
 from tests.streams.installs import library
@@ -42,7 +42,7 @@ def backups(run: Run, request: pytest.FixtureRequest) -> Iterator[Backups]:
     with (second_synod(run.synod, run.directory) as store,
           run.cluster(size=1, ports=("s3", "kafka"), user=None, has_master_key=True) as cluster):
         store.schedule(cluster, "--every=1h")
-        yield Backups(cluster, store.words() if request.param == "store" else ["backups"])
+        yield Backups(cluster, store.words() if request.param == "store" else ["backups", store.key_flag()])
 
 
 def test_keys(backups: Backups) -> None:
@@ -136,16 +136,29 @@ def test_topic(backups: Backups) -> None:
     consumer.close()
 
 
+def test_master_keys_without_files(run: Run) -> None:
+    """An encrypted backup has the master keys even if it skips the files, so that those of an older one can follow."""
+    with run.cluster(size=1, user=None, has_master_key=True) as cluster:
+        (cluster.directory / "key").write_text(stores.RECOVERY_KEY)
+        cluster.run("backup", "create", "backups", "--skip-files", "--recovery-key-file=key")
+        cluster.run("backup", "restore", "backups", "--keys-first", "--data-dir=new", "--recovery-key-file=key")
+        restored, own = ((cluster.directory / name).read_text().split() for name in ("new.files-key", MASTER_KEY_FILE))
+        assert restored == own
+
+
 @pytest.mark.smoke
 @pytest.mark.consensus("raft")
-def test_golden_directory(run: Run) -> None:
-    """A backup of format 9 restores, with a key, an object and a message."""
+@pytest.mark.parametrize("format_number", [9, 10])
+def test_golden_directory(run: Run, format_number: int) -> None:
+    """A backup restores, with a key, an object and a message. That of format 10 is encrypted, and has skipped data."""
     with run.nodes(size=1, ports=("s3", "kafka"), user=None) as cluster:
-        with tarfile.open(pathlib.Path(__file__).with_name("format-9.tar.gz")) as sample:
+        with tarfile.open(pathlib.Path(__file__).with_name(f"format-{format_number}.tar.gz")) as sample:
             sample.extractall(cluster.directory, filter="data")
         (listed,) = cluster.read("backup", "list", "backups")
         assert listed["one_moment"]
-        cluster.run("backup", "restore", "backups", "--name=n1", "--data-dir=n1",
+        cluster.run("backup", "verify", "backups")
+        (cluster.directory / "key").write_text(stores.RECOVERY_KEY)
+        cluster.run("backup", "restore", "backups", "--name=n1", "--data-dir=n1", "--recovery-key-file=key",
                     f"--initial-advertise-peer-urls={cluster.peer_url('n1')}")
         cluster.start("n1")
         assert cluster.run("get", "key") == "value\n"

@@ -18,7 +18,7 @@ from tests.backups.test_faults import INCOMPLETE, await_findings, ends
 from tests.files.buckets import Bucket
 from tests.files.clients import program
 from tests.harness import cargo
-from tests.harness.checks import eventually, wait_for
+from tests.harness.checks import eventually, need_root, wait_for
 from tests.harness.cluster import CLIENT_PORT, OWN_MOUNTS, REFUSED, ROOT_USER, Cluster
 from tests.harness.processes import output_of
 from tests.harness.run import Run
@@ -98,6 +98,17 @@ def test_a_clone_leaves_the_store_to_the_original(run: Run) -> None:
         back_up(original)
         ends(clone, INCOMPLETE, "another copy of this cluster", "run")
         await_findings(original)
+
+
+def test_commands_under_sudo_leave_the_files_to_the_node(run: Run) -> None:
+    need_root()
+    with run.cluster(size=1, ports=(), user=None) as cluster:
+        cluster.kill("n1")
+        data = cluster.directory / "n1"
+        output_of(["chown", "--recursive", "1234:1235", data])
+        for words in (["recover"], ["backup", "create", "backups"]):
+            cluster.run(*words, "--data-dir=n1")
+            assert {(file.stat().st_uid, file.stat().st_gid) for file in data.rglob("*")} == {(1234, 1235)}
 
 
 def test_key_space_is_recovered(run: Run) -> None:
@@ -227,6 +238,23 @@ def test_restored_cluster_calls_no_service_unasked(run: Run) -> None:
         cluster.run("backup", "confirm-live")
         api.await_status("open", "succeed")
         wait_for("health is content", lambda: not cluster.findings("restore-unconfirmed"))
+
+
+def test_live_cluster_continues_its_sagas(run: Run) -> None:
+    """With `--live`, it needs no further command. A cluster of one gets no token."""
+    with (plain_store(run.directory) as server, Service().running() as service,
+          run.nodes(size=1, ports=(), has_tls=True, has_peer_tls=True, has_builtin_ca=True) as cluster):
+        cluster.set_up(f"--set-all=saga-urls={service.url}")
+        api = Coordinator(base_url(cluster, "n1", "https"), cluster.tls, cluster.run("saga", "token", "root").strip())
+        eventually(lambda: api.expect(200, "submit", saga("open", service.url, "fail", retry_interval=1)))
+        server.store.schedule(cluster)
+        destroy(cluster)
+        shutil.rmtree(cluster.directory / "n1-config")
+        service.repaired.set()
+        printed = cluster.configure("n1", "backup", "restore", *server.store.words(), "--live", "--nodes=1")
+        assert "token" not in printed
+        cluster.start("n1")
+        api.await_status("open", "succeed")
 
 
 def test_restored_cluster_calls_the_services_that_the_operator_names(run: Run) -> None:

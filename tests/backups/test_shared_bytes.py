@@ -2,6 +2,7 @@
 
 from tests.backups.stores import back_up, destroy, second_synod
 from tests.files.buckets import BY_DEFAULT, Bucket
+from tests.files.test_backups import files_of_objects
 from tests.hadoop.webhdfs import webhdfs
 from tests.harness.checks import expect
 from tests.harness.cluster import FREE_SOON, Cluster
@@ -59,7 +60,7 @@ def test_in_directory(run: Run) -> None:
         rotate(cluster)
         cluster.run("backup", "create", "backups")
         expect_once(cluster)
-        stored = sum(it.stat().st_size for it in (cluster.directory / "backups" / "file-data").iterdir())
+        stored = sum(it.stat().st_size for it in files_of_objects(cluster.directory / "backups"))
         expect(stored < ALL_BYTES + MIB, f"the backups have {stored} bytes of files with {ALL_BYTES}")
 
         saved = contents(cluster)

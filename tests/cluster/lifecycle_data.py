@@ -56,7 +56,6 @@ TEAM_ROOT = ("root", "password of the team's root")
 # Longer than the check, in seconds.
 LEASE_TTL = "36000"
 # Lets a restore keep the access keys.
-KEY_SECRET_FILE = "key-secret"
 
 
 class Kind(abc.ABC):
@@ -103,7 +102,7 @@ class Users(Kind):
 
     def check_refusals(self, node: str) -> None:
         for words in ("user list", "backup create stolen", "keyspace delete orders", "member remove n1"):
-            self.cluster.is_refused(*words.split(), at=node, user=APP)
+            self.cluster.is_refused(*words.split(), at=node, user=APP, binary=self.cluster.binaries[node])
 
 
 class Keys(Kind):
@@ -283,7 +282,6 @@ class Files(Kind):
     def begin(self, node: str) -> None:
         self.cluster.run("role", "grant-permission", "app", "readwrite", "--files=app")
         self.key, self.guest_key = self.cluster.create_key(APP[0]), self.cluster.create_key(GUEST[0])
-        self.cluster.run("user", "key", "export-secret", KEY_SECRET_FILE)
         gateway = self.gateway(node)
         eventually(lambda: gateway.request("PUT", "app").expect(200, "creating a bucket"))
         self.contents["app/in parts"] = content = Content("in parts", PART_BYTES_MIN + MIB)
@@ -1135,7 +1133,10 @@ class Monitoring(Kind):
         self.backups: list[str] = []
 
     def write(self, step: int) -> None:
-        self.backups.insert(0, self.cluster.read("backup", "create", "recorded", "--keyspace=orders")["backup"])
+        node = self.cluster.running()[0]
+        created = self.cluster.read("backup", "create", "recorded", "--keyspace=orders", at=node,
+                                    binary=self.cluster.binaries[node])
+        self.backups.insert(0, created["backup"])
 
     def compare(self, node: str) -> None:
         records = self.cluster.read("cluster", "backups", at=node)

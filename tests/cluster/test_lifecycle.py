@@ -15,7 +15,6 @@ import pytest
 from tests.backups.stores import Store, back_up, destroy, second_synod
 from tests.cluster.lifecycle_clocks import set_all_clocks_wrong, set_each_clock_wrong
 from tests.cluster.lifecycle_data import (
-    KEY_SECRET_FILE,
     KINDS,
     ConsumerProtocol,
     Feeds,
@@ -125,12 +124,13 @@ class Lifecycle:
     def upgrade(self) -> None:
         self.exchange(self.new, "n1", "n2", "n3")
         self.check("three nodes are upgraded")
+        for binary, node, restored in ((self.old, "n5", "restored-by-old"), (self.new, "n1", "restored-by-new")):
+            saved = self.cluster.read("backup", "create", "during-upgrade", at=node, binary=binary)
+            expect(saved["key_spaces"] == ["billing", "orders"], f"a backup during the upgrade: {saved}")
+            self.cluster.run("backup", "restore", "during-upgrade", f"--data-dir={restored}",
+                             f"--files-key-file={MASTER_KEY_FILE}", binary=binary)
         self.exchange(self.new, "n4", "n5")
         self.check("all nodes are upgraded")
-        saved = self.cluster.read("backup", "create", "before-upgrade")
-        expect(saved["key_spaces"] == ["billing", "orders"], f"the backup before the upgrade: {saved}")
-        self.cluster.run("backup", "restore", "before-upgrade", "--data-dir=restored-by-old",
-                         f"--files-key-file={MASTER_KEY_FILE}", binary=self.old)
         self.exchange(self.old, "n1", "n5")
         self.check("two nodes have gone back")
         self.exchange(self.new, "n1", "n5")
@@ -211,9 +211,9 @@ class Lifecycle:
 
     def restore_key_space(self) -> None:
         self.cluster.run("backup", "create", "backups")
-        self.cluster.is_refused("backup", "restore", "backups", "--keyspace=billing")
+        self.cluster.is_refused("backup", "restore", "backups", "--keyspace=billing", self.store.key_flag())
         self.cluster.run("keyspace", "delete", "billing")
-        self.cluster.run("backup", "restore", "backups", "--keyspace=billing")
+        self.cluster.run("backup", "restore", "backups", "--keyspace=billing", self.store.key_flag())
         self.check("a deleted key space is restored")
 
     def restore_cluster(self) -> None:
@@ -223,8 +223,8 @@ class Lifecycle:
         self.cluster.run("backup", "verify", "backups")
         self.cluster.kill(*self.names)
         self.cluster.wipe(*self.names)
-        self.cluster.run("backup", "restore", "backups", "--name=n1", "--data-dir=n1",
-                         f"--key-secret-file={KEY_SECRET_FILE}", f"--files-key-file={MASTER_KEY_FILE}",
+        self.cluster.run("backup", "restore", "backups", "--name=n1", "--data-dir=n1", self.store.key_flag(),
+                         f"--files-key-file={MASTER_KEY_FILE}",
                          f"--initial-advertise-peer-urls={self.cluster.peer_url('n1')}")
         self.start_restored()
 
@@ -272,7 +272,8 @@ class Lifecycle:
         expect("key space orders is stored on" in self.cluster.run(*recover), "the survey does not name the key space")
         expect(self.cluster.attempt(*recover, "--confirm").returncode == CANNOT_START, "a key space is dropped unasked")
         for name in absent:
-            self.cluster.run("backup", "create", "saved", f"--data-dir={helper}", f"--keyspace={name}")
+            self.cluster.run("backup", "create", "saved", f"--data-dir={helper}", f"--keyspace={name}",
+                             "--no-encryption")
         self.cluster.run(*recover, "--confirm", f"--drop-keyspaces={','.join(absent)}", "--drop-messages",
                          "--drop-items")
         self.start(self.new, survivor)

@@ -85,7 +85,7 @@ def test_settings(synod: str, directory: pathlib.Path) -> None:
     assert "name=max-request-bytes value=2000" in audit
     assert "hunter2" not in audit
 
-    first.run("synod backup create backup")
+    first.run("synod backup create backup --no-encryption")
     first.kill()
     first.run("synod backup restore backup --data-dir restored")
     assert "service-name=synod.internal\n" in (first.directory / "restored" / "settings").read_text()

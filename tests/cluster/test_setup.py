@@ -60,12 +60,22 @@ def test_tokens(synod: str, directory: pathlib.Path) -> None:
     assert not any(secret.encode() in it for machine in (first, second) for it in machine.files().values())
 
 
-def test_join_without_the_master_key(synod: str, directory: pathlib.Path) -> None:
-    first, second = machines(synod, directory, 2)
-    key_file = directory / "files.key"
-    key_file.write_text("0" * 64)
-    token = first.read(f"init --nodes 2 --set files-key-file={key_file}")["token"]
-    second.ends(0, f"synod join {token}", "has a master key", "files-key-file")
+def test_join_brings_the_master_key(synod: str, directory: pathlib.Path) -> None:
+    """Only its own file has it: no data directory, no log, and no output."""
+    first, second, third = machines(synod, directory, 3)
+    key, key_file = "c0ffee11" * 8, directory / "files.key"
+    key_file.write_text(key)
+    token = first.read(f"init --set files-key-file={key_file}")["token"]
+    assert key not in second.run(f"synod join {token} 2>&1")
+    third.ends(INCOMPLETE, f"synod join {token} --set files-key-file={third.data}/key", "lies in the data directory")
+    third.run(f"synod join {token} --set files-key-file={third.directory}/keys/own")
+    first.await_healthy(3)
+    for machine, names in ((first, []), (second, ["files.key"]), (third, ["keys/own"])):
+        holders = [path for path, content in machine.files().items()
+                   if key.encode() in content or bytes.fromhex(key) in content]
+        assert holders == [machine.directory / name for name in names]
+        assert all(path.stat().st_mode & 0o077 == 0 for path in holders)
+        assert all(str(path) in (machine.directory / "synod.toml").read_text() for path in holders)
 
 
 def test_refusals_change_nothing(synod: str, directory: pathlib.Path) -> None:
@@ -163,11 +173,12 @@ def test_year_without_power(synod: str, directory: pathlib.Path) -> None:
 
 
 def test_keys_stay_inside(synod: str, directory: pathlib.Path) -> None:
-    """No backup, bundle, log or response has a CA's key. The CA cannot vouch for the name of a public site."""
+    """No plain backup, bundle, log or response has a CA's key. The CA cannot vouch for the name of a public site."""
     need("etcdctl", "curl")
     first, = machines(synod, directory, 1)
     form(first)
-    first.run("mkdir out; synod put key planted; synod backup create out/running; synod ca export > out/ca; "
+    first.run("mkdir out; synod put key planted; synod ca export > out/ca; "
+              "synod backup create out/running --no-encryption; synod backup create out/encrypted; "
               "synod ca status -o json > out/status; synod get --all > out/keys; "
               "curl -sf 127.0.0.1:2381/metrics > out/metrics; synod doctor --bundle out/bundle || test $? = 1; "
               f"etcdctl --endpoints https://{first.address}:{CLIENT_PORT} --cacert out/ca "
@@ -181,7 +192,7 @@ def test_keys_stay_inside(synod: str, directory: pathlib.Path) -> None:
     first.ends(REFUSED, "synod auth disable --force; synod member invite", "synod auth enable")
     eventually(lambda: expect("full access" in first.run("synod cluster health || true"), "health does not warn"))
     first.kill()
-    first.run("synod backup create out/stopped --data-dir data; cp data/audit* out; "
+    first.run("synod backup create out/stopped --data-dir data --no-encryption; cp data/audit* out; "
               "for it in running stopped; do synod backup restore out/$it --data-dir out/restored-$it; done")
     keys = [mirror(first)[port]["key"].splitlines()[2].encode() for port in ("clients", "peers")]
     files = {path: gzip.decompress(it) if it.startswith(b"\x1f\x8b\x08") else it for path, it in first.files().items()}
@@ -271,11 +282,11 @@ def test_service(synod: str, directory: pathlib.Path) -> None:
     output_of([service / "boot", directory, "init", "240"])
 
 
-def test_a_backup_in_a_directory_is_restored_with_new_cas(run: Run) -> None:
+def test_a_backup_without_encryption_is_restored_with_new_cas(run: Run) -> None:
     with run.secure_nodes(size=1, has_builtin_ca=True) as cluster:
         cluster.set_up()
         cluster.run("put", "key", "value")
-        cluster.run("backup", "create", "backups")
+        cluster.run("backup", "create", "backups", "--no-encryption")
         cluster.kill("n1")
         cluster.wipe("n1", "n1-config")
         ports = [f"--set={it}" for it in cluster.node_flags("n1") if "--listen-" in it]

@@ -58,7 +58,7 @@ test "$(synod get billing/currency)" = EUR
 refused synod put elsewhere 1 --cert billing.pem --key billing.key
 issue ca stranger stranger extendedKeyUsage=clientAuth
 refused synod get billing/currency --cert stranger.pem --key stranger.key
-synod backup restore ~/synod-backups --name n1 --data-dir restored
+synod backup restore ~/synod-backups --name n1 --data-dir restored --recovery-key-file recovery.key
 echo {DONE}
 """
 

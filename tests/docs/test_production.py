@@ -28,6 +28,7 @@ from tests.zookeeper.installs import kazoo
 
 pytestmark = pytest.mark.never_repeated
 
+ENCRYPTED = {"x-amz-server-side-encryption": "AES256"}
 AS_APP = "set -a; . ./billing.env; "
 KCAT = ("kcat -b $KAFKA_BOOTSTRAP_SERVERS -X security.protocol=$KAFKA_SECURITY_PROTOCOL "
         "-X ssl.ca.location=$KAFKA_SSL_CA_LOCATION -X sasl.mechanism=$KAFKA_SASL_MECHANISM "
@@ -38,7 +39,11 @@ def scripts(guide: str) -> list[str]:
     return re.findall(r"```sh\n(.*?)```", (ROOT / "docs" / "guides" / guide).read_text(), re.DOTALL)
 
 
-# Three members and two spare machines, and what `init` has printed.
+def values_in(summary: str) -> dict[str, str]:
+    return dict(re.findall(r"^(\S.*?)  +(\S+)$", summary, re.MULTILINE))
+
+
+# Three members and three spare machines, and what `init` has printed.
 Site = tuple[list[Machine], dict[str, str]]
 
 
@@ -46,13 +51,13 @@ Site = tuple[list[Machine], dict[str, str]]
 def site(synod: str, directory: pathlib.Path) -> Iterator[Site]:
     need("etcdctl")
     init, join, backups, health, add_app, use = scripts("production.md")
-    first, *others, offsite = machines(synod, directory, 6)
+    first, *others, offsite = machines(synod, directory, 7)
     with contextlib.ExitStack() as stack:
         with offsite.host.entered():
             store = stack.enter_context(second_synod(synod, directory, offsite.address))
         for machine in (first, *others):
             machine.variables |= store.variables()
-        printed = dict(re.findall(r"^(\S.*?)  +(\S+)$", first.run(init), re.MULTILINE))
+        printed = values_in(first.run(init))
         for other in others[:2]:
             other.run(join.replace("TOKEN", printed["token"]))
         first.run(backups)
@@ -115,30 +120,108 @@ def test_production(synod: str, site: Site) -> None:
     assert eventually(lambda: first.run(consume)) == "paid\n"
 
 
-def test_restore(site: Site) -> None:
-    """On new machines, as scheduled-backups.md says. The application changes nothing but the addresses."""
-    (*old, new, second), printed = site
+def gateway_of(app: dict[str, str], machine: Machine) -> Gateway:
+    key = AccessKey(app["AWS_ACCESS_KEY_ID"], app["AWS_SECRET_ACCESS_KEY"])
+    return Gateway(machine.address, 9000, key, ssl.create_default_context(cafile=app["AWS_CA_BUNDLE"]))
+
+
+def lose(old: list[Machine], new: Machine, printed: dict[str, str]) -> dict[str, str]:
+    """Only the recovery key and the application's variables survive. Returns those, with the new address."""
     variables = (old[0].directory / "billing.env").read_text().replace(old[0].address, new.address)
-    before_rotation = old[0].read("backup run")["backup"]
-    old[0].run("synod ca rotate")
-    eventually(lambda: old[0].run("synod ca rotate --finish"))
-    authority = eventually(lambda: old[0].run("synod backup run >&2 && synod ca export"))
     for machine in old:
         machine.kill()
         shutil.rmtree(machine.data)
-    for name, text in (("key.txt", printed["recovery key"]), ("root-password", printed["root password"]),
-                       ("billing.env", variables)):
-        (new.directory / name).write_text(text)
-    new.run(f"synod backup restore s3://offsite/synod --recovery-key-file key.txt --backup {before_rotation} "
-            "--no-start --config-dir earlier --data-dir earlier/data")
-    assert (new.directory / "earlier/public/ca.pem").read_text() == authority, "a retired CA does not return"
-    [restore] = [script for script in scripts("scheduled-backups.md") if "sudo -E synod backup restore" in script]
-    assert "recovery key:" not in new.run(restore.replace("sudo -E", "sudo"))
-    second.run(f"synod join {new.read('member invite')['token']}")
-    assert new.run(AS_APP + "synod get billing/currency") == "EUR\n"
-    use_files(dict(it.split("=", 1) for it in shlex.split(variables, comments=True)))
-    eventually(lambda: new.run("synod backup run"))
-    new.run("synod backup verify s3://offsite/synod --recovery-key-file - <key.txt")
+    (new.directory / "key.txt").write_text(printed["recovery key"])
+    (new.directory / "billing.env").write_text(variables)
+    return dict(it.split("=", 1) for it in shlex.split(variables, comments=True))
+
+
+def restore_on(new: list[Machine], restore: str, printed: dict[str, str]) -> None:
+    """One command on each machine, none of which needs a password."""
+    first, *others = new
+    token = values_in(first.run(restore.replace("sudo -E", "sudo")))["token"]
+    [join] = [script for script in scripts("restore.md") if "synod join" in script]
+    for other in others:
+        other.run(join.replace("TOKEN", token))
+    (first.directory / "root-password").write_text(printed["root password"])
+    assert first.run(AS_APP + "synod get billing/currency") == "EUR\n"
+
+
+def test_restore(site: Site) -> None:
+    """On three new machines, as restore.md says. The application changes nothing but the addresses."""
+    everyone, printed = site
+    old, new = everyone[:3], everyone[3:]
+    for machine in old:
+        machine.run(f"echo {'c0ffee11' * 8} >files.key; echo \"files-key-file = '$PWD/files.key'\" >>synod.toml")
+        machine.kill()
+        machine.start()
+    old[0].await_healthy(3)
+    app = dict(it.split("=", 1) for it in shlex.split((old[0].directory / "billing.env").read_text(), comments=True))
+    gateway = gateway_of(app, old[0])
+    eventually(lambda: gateway.request("PUT", "billing").expect(200, "creating the bucket"))
+    gateway.request("PUT", "billing/secret", b"encrypted", headers=ENCRYPTED).expect(200, "an encrypted object")
+    before_rotation = eventually(lambda: old[0].read("backup run"))["backup"]
+    old[0].run("synod ca rotate")
+    eventually(lambda: old[0].run("synod ca rotate --finish"))
+    authority = eventually(lambda: old[0].run("synod backup run >&2 && synod ca export"))
+    pathlib.Path(app["AWS_CA_BUNDLE"]).write_text(authority)
+    app = lose(old, new[0], printed)
+    new[0].run(f"synod backup restore s3://offsite/synod --recovery-key-file key.txt --backup {before_rotation} "
+               "--no-start --config-dir earlier --data-dir earlier/data")
+    assert (new[0].directory / "earlier/public/ca.pem").read_text() == authority, "a retired CA does not return"
+
+    [restore] = [script for script in scripts("restore.md") if "synod backup restore" in script]
+    restore_on(new, restore, printed)
+    eventually(lambda: new[0].run("synod backup run"))
+    new[0].await_healthy(3)
+    for machine in new:
+        assert gateway_of(app, machine).request("GET", "billing/secret").expect(200, "reading").body == b"encrypted"
+    use_files(app)
+    new[0].run("synod backup verify s3://offsite/synod --recovery-key-file - <key.txt")
+
+
+def test_restore_from_a_directory(site: Site) -> None:
+    """The backup is encrypted by default, and has the CAs and access keys."""
+    everyone, printed = site
+    old, new = everyone[:3], everyone[3:]
+    backups = new[0].directory / "backups"
+    old[0].ends(0, f"synod backup create {backups}", "needs the recovery key")
+    old[0].run(f"synod backup verify {backups} && synod backup remove {backups} --keep 1")
+    app = lose(old, new[0], printed)
+    new[0].run("cd backups && sha256sum --check --quiet *.backup")
+    new[0].ends(REFUSED, "sudo synod backup restore backups", "--recovery-key-file")
+    [restore] = [script for script in scripts("restore.md") if "synod backup restore" in script]
+    restore_on(new, restore.replace("s3://offsite/synod", "backups"), printed)
+    new[0].await_healthy(3)
+    use_files(app)
+
+
+def test_replace_a_machine(site: Site) -> None:
+    """By another one, as members.md says."""
+    (first, lost, _, new, *_), _ = site
+    lost.kill()
+    eventually(lambda: first.run("synod member replace n2"))
+    [script] = scripts("members.md")
+    invite, join = script.split(" | ssh 10.0.0.2 ")
+    new.run(f"echo {first.run(invite).strip()} | {join}")
+    first.await_healthy(3)
+    assert first.run(f"{AS_APP} synod get billing/currency --endpoints {new.address}:2379") == "EUR\n"
+
+
+def test_lose_the_majority(site: Site) -> None:
+    """As recovery.md says. The new members are other machines."""
+    (first, second, third, *spare), _ = site
+    for machine in (first, second, third):
+        machine.kill()
+    assert "no other survivor" in first.run("synod recover --data-dir data")
+    first.run("synod recover --data-dir data --confirm")
+    first.start()
+    token = eventually(lambda: first.read("member invite --uses 2"))["token"]
+    for machine in spare[:2]:
+        machine.run(f"sudo synod join {token}")
+    eventually(lambda: first.run("synod backup run"))
+    first.await_healthy(3)
+    assert first.run(f"{AS_APP} synod get billing/currency --endpoints {spare[0].address}:2379") == "EUR\n"
 
 
 def test_browser(site: Site) -> None:

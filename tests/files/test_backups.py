@@ -1,8 +1,10 @@
 """Backups of files: made while clients write, restored after all disks are lost, damaged, and short of space."""
 
+import base64
 import concurrent.futures
 import contextlib
 import dataclasses
+import hashlib
 import json
 import math
 import pathlib
@@ -15,9 +17,11 @@ import threading
 import time
 from collections.abc import Iterator
 
+import pytest
+
 from tests.files.load import State, read_all
 from tests.harness.checks import TIMEOUT_SECONDS, eventually, expect
-from tests.harness.cluster import BUCKET, DISK_BYTES, FREE_SOON, OWN_MOUNTS, REFUSED, Cluster
+from tests.harness.cluster import BUCKET, DISK_BYTES, FREE_SOON, MASTER_KEY_FILE, OWN_MOUNTS, REFUSED, Cluster
 from tests.harness.run import Run
 from tests.harness.s3 import KIB, MIB, PART_BYTES_MIN, Content, Gateway, Outcome
 
@@ -82,12 +86,18 @@ def check_moment(found: State, backup: Backup, histories: list[list[Change]], co
 
 
 def saved_files(cluster: Cluster) -> set[pathlib.Path]:
-    return set(cluster.directory.glob("backups/file-*/*"))
+    return set(cluster.directory.glob("backups/repository/*/*/[!.]*"))
+
+
+def files_of_objects(directory: pathlib.Path) -> set[pathlib.Path]:
+    """The files with bytes of objects that the manifests in a directory list."""
+    lists = (it.read_text().partition("# files of objects:\n")[2] for it in directory.glob("*.backup"))
+    return {directory / path for text in lists for path in re.findall(r"^\w+  (.*)", text, re.MULTILINE)}
 
 
 @contextlib.contextmanager
 def paused_backup(cluster: Cluster) -> Iterator[subprocess.Popen[str]]:
-    """A backup that pauses once it has begun to save files. Afterwards it runs to its end."""
+    """A backup that pauses once it has pinned the cluster, and has begun to write. Afterwards it runs to its end."""
     before, command = saved_files(cluster), cluster.command("--output=json", "backup", "create", "backups")
     process = subprocess.Popen(command, cwd=cluster.directory, stdout=subprocess.PIPE, text=True)
     try:
@@ -128,13 +138,13 @@ def bytes_read(cluster: Cluster) -> int:
 
 def check_incremental(cluster: Cluster) -> None:
     first = cluster.read("backup", "create", "backups")["files"]
-    files, read = saved_files(cluster), bytes_read(cluster)
+    files, read = files_of_objects(cluster.directory / "backups"), bytes_read(cluster)
     second = cluster.read("backup", "create", "backups")["files"]
     read = bytes_read(cluster) - read
     expect(first["read_bytes"] == first["bytes"] == second["bytes"] > 0, f"the backups report {first} and {second}")
     expect(second["read_objects"] == 0 and read < first["bytes"] / 4, f"a second backup reads {read} bytes: {second}")
-    added = [path for path in saved_files(cluster) - files if path.parent.name == "file-data"]
-    expect(not added, f"a second backup stores unchanged files again, in {added}")
+    added = files_of_objects(cluster.directory / "backups") - files
+    expect(bool(files) and not added, f"a second backup stores unchanged files again, in {added}")
 
 
 def test_backups(run: Run) -> None:
@@ -213,6 +223,33 @@ def check_flipped_bytes(run: Run, cluster: Cluster, backup: str) -> None:
                    f"`backup {words[1]}` with damage in {path}: {ended.returncode}, {ended.stdout}{ended.stderr}")
         expect(not any((cluster.directory / "n1").glob("*")), "a refused restore leaves files behind")
         path.write_bytes(intact)
+
+
+@pytest.mark.smoke
+@pytest.mark.parametrize("encryption", [{}, {"x-amz-server-side-encryption": "AES256"}], ids=["plain", "encrypted"])
+def test_checksums_of_parts(run: Run, encryption: dict[str, str]) -> None:
+    """A restored object shows the checksums of its parts, although the backup has only that of the whole."""
+    name, bodies = f"{BUCKET}/parts", [run.chance.randbytes(size) for size in (PART_BYTES_MIN, KIB)]
+    checksums = [base64.b64encode(hashlib.sha256(body).digest()).decode() for body in bodies]
+    with run.cluster(size=1, has_master_key=True) as cluster:
+        gateway = cluster.gateway("n1")
+        settings = {"x-amz-checksum-algorithm": "SHA256", **encryption}
+        begun = gateway.request("POST", name, b"", {"uploads": ""}, settings)
+        upload, parts = {"uploadId": begun.expect(200, "an upload").texts("UploadId")[0]}, ""
+        for number, (body, checksum) in enumerate(zip(bodies, checksums, strict=True), 1):
+            query = {**upload, "partNumber": str(number)}
+            sent = gateway.request("PUT", name, body, query, {"x-amz-checksum-sha256": checksum}).expect(200, "a part")
+            parts += (f"<Part><PartNumber>{number}</PartNumber><ETag>{sent.headers['etag']}</ETag>"
+                      f"<ChecksumSHA256>{checksum}</ChecksumSHA256></Part>")
+        completion = f"<CompleteMultipartUpload>{parts}</CompleteMultipartUpload>".encode()
+        gateway.request("POST", name, completion, upload).expect(200, "the completion")
+        backup = cluster.read("backup", "create", "backups")["backup"]
+        lose_all_disks(cluster)
+        cluster.run(*restore_words(cluster, backup), f"--files-key-file={MASTER_KEY_FILE}")
+        cluster.start("n1")
+        wanted = {"x-amz-object-attributes": "ObjectParts"}
+        shown = eventually(lambda: gateway.request("GET", name, b"", {"attributes": ""}, wanted).expect(200, "parts"))
+        assert shown.texts("ObjectParts/Part/ChecksumSHA256") == checksums
 
 
 def test_backups_fail(run: Run) -> None:

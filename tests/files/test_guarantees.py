@@ -25,13 +25,13 @@ STEPS = 500
 FILES_MIN = 4
 # The calls of `synod-files-server` that neither return nor change the bytes or the properties of an object.
 OTHER_CALLS = set("""allows_now bucket bucket_for buckets change_bucket check check_access children create_bucket
-    create_bucket_with delete_bucket document end_restore hold item list list_uploads list_versions lost parts
-    require require_to_delete require_to_empty_bucket status summary change_definition definition
-    definitions change_disk disks listen""".split())
+    create_bucket_with delete_bucket document end_restore hold item list list_pages list_uploads list_versions lost
+    parts require require_to_delete require_to_empty_bucket status summary change_definitions has_changed_definitions
+    list_one definition definitions change_disk disks listen""".split())
 # A scheduled backup reads as the node, and for no user. An offline restore fills an empty cluster, and a rehearsal
 # reads that.
 WITHOUT_USER = {"backup-server:export", "backup-server:open", "backup-server:read_stored",
-                "data-commands:begin_restore", "data-commands:export"}
+                "restore:begin_restore", "restore:export"}
 # It encrypts the parts, and repeats `complete_upload_at_once`. That needs several large parts: see `test_sizes.py`.
 CONTINUATIONS = {"s3-server:complete_upload"}
 

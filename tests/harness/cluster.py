@@ -90,6 +90,8 @@ class Cluster:
     has_master_key: bool = False
     # Gives each node a host, so that links can be cut. Otherwise each has an address of loopback.
     network: Network | None = None
+    # The third byte of those addresses. Clusters that run at the same time need different ones.
+    subnet: int = 2
     # Of the client commands. Nodes ignore a login while authentication is disabled.
     user: User = ROOT_USER
 
@@ -113,7 +115,7 @@ class Cluster:
     # Addresses
 
     def host(self, name: str) -> str:
-        return self.machine(name).address if self.network else f"127.0.2.{name.removeprefix('n')}"
+        return self.machine(name).address if self.network else f"127.0.{self.subnet}.{name.removeprefix('n')}"
 
     def machine(self, name: str) -> Host:
         assert self.network, "the nodes have no hosts of their own"

@@ -70,9 +70,14 @@ def to_store(world: World) -> Backup:
 
 def to_directory(world: World) -> Backup:
     directory = str(world.scratch / "backups")
+    if world.cluster.has_builtin_ca:
+        # This replaces the recovery key of `synod init` with that of the store.
+        schedule(world)
     printed, period = make(world, "create", directory)
     more = []
-    if world.cluster.user:
+    if printed.get("recovery_key_id"):
+        more.append(world.store.store.key_flag())
+    elif world.cluster.user:
         secret = world.scratch / f"{printed['backup']}.{KEY_SECRET_FILE}"
         world.admin.run("user", "key", "export-secret", str(secret))
         more.append(f"--key-secret-file={secret}")

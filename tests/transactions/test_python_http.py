@@ -125,7 +125,7 @@ def test_the_timeout_ends_a_response_that_never_does() -> None:
         ended.set()
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
 def test_the_password_file(encoding: str, tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch) -> None:
     file = tmp_path / "password"
     with serving(SUCCESS) as (address, requests):
@@ -133,6 +133,9 @@ def test_the_password_file(encoding: str, tmp_path: pathlib.Path, monkeypatch: p
         monkeypatch.setenv("SYNOD_PASSWORD_FILE", str(file))
         monkeypatch.setenv("SYNOD_USER", "ann")
         with pytest.raises(ValueError, match="SYNOD_PASSWORD_FILE"):
+            Client()
+        file.write_bytes("s".encode("utf-16-le"))
+        with pytest.raises(ValueError, match="without a byte order mark"):
             Client()
         file.write_bytes("s: ü \r\n".encode(encoding))
         Client().commit(PUT)

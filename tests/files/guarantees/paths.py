@@ -348,6 +348,16 @@ def query_into_file(world: World, request: Request) -> None:
     request.refusal = world.command(request.user, "sql", f"COPY (SELECT 'result' AS word) TO 's3://{name}'")
 
 
+@path(0.6, "compute", "replace_output")
+def query_over_file(world: World, request: Request) -> None:
+    name = world.chance.choice((world.any_file().name, world.any_name()))
+    request.results[name] = b"word\nreplacement\n"
+    request.is_valid = name.endswith(".csv")
+    options = "STORED AS CSV OPTIONS (overwrite true, single_file_output true)"
+    request.refusal = world.command(request.user, "sql",
+                                    f"COPY (SELECT 'replacement' AS word) TO 's3://{name}' {options}")
+
+
 @path(0.3, "compute", "rename publish_directory")
 def mapreduce(world: World, request: Request) -> None:
     file = world.any_file()

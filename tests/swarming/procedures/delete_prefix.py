@@ -15,6 +15,8 @@ PREFIX = "delete-prefix/"
 BUDGET_BYTES = 256 << 20
 # Just below the quota of keys, which is a quarter of the disk.
 KEYS, VALUE_BYTES = 480, 1_000_000
+# The history of other workloads counts towards that quota too.
+KEYS_PER_COMPACTION = 40
 
 
 class DeletePrefix(Procedure):
@@ -45,6 +47,8 @@ class DeletePrefix(Procedure):
 
         value = chance.randbytes(VALUE_BYTES)
         for number in range(KEYS):
+            if number % KEYS_PER_COMPACTION == 0:
+                world.admin.until("the history is compacted", lambda: ending.compact_history(world))
             world.timeline.retry(f"key {number} is written", functools.partial(put, number))
         world.admin.until("the prefix is deleted", delete)
         world.admin.until("the history is compacted", lambda: ending.compact_history(world))

@@ -1,5 +1,6 @@
 """All machines are lost after a backup. The cluster is restored, and gets its members back."""
 
+import dataclasses
 import random
 import threading
 
@@ -16,11 +17,14 @@ class RestoreCluster(Procedure):
 
     def run(self, world: World, chance: random.Random, faults_over: threading.Event) -> None:
         cluster = world.cluster
-        # Only a scheduled backup has the built-in CAs.
-        backup = backups.to_store(world) if cluster.has_builtin_ca else backups.to_anywhere(world, chance)
+        backup = backups.to_anywhere(world, chance)
         world.timeline.wait(faults_over.is_set)
         world.settle()
 
+        # An earlier release lacks the flag.
+        is_live = chance.random() < 0.5 and "--live" in cluster.run("backup", "restore", "--help")
+        if is_live:
+            backup = dataclasses.replace(backup, words=[*backup.words, "--live"])
         first, *others = cluster.members
         with world.machines.claiming(first, *others):
             for name in cluster.members:
@@ -29,13 +33,13 @@ class RestoreCluster(Procedure):
             cluster.own_flags.clear()
             restore(world, backup, chance)
             world.machines.launch(first)
-        world.has_scheduled_backups = False
+        world.has_scheduled_backups = is_live and backup.words[0].startswith("s3://")
         world.is_restored = True
         backups.accept_clock(world, cluster)
         states = world.states(cluster)
         backup.check(world, states)
 
-        if world.admin.has_command("backup", "confirm-live"):
+        if not is_live and world.admin.has_command("backup", "confirm-live"):
             world.admin.run("backup", "confirm-live")
         world.grow_back(others, states)
 
