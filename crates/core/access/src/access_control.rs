@@ -11,7 +11,7 @@ use crate::lines::Crowded;
 use crate::logins::Logins;
 use crate::tokens::{TokenKind, Tokens};
 use crate::{
-    Audit, Backend, Context, Failure, Refused, SharedAccounts, SharedAlarms, SharedBackend,
+    Audit, Backend, Context, Failure, Live, Refused, SharedAccounts, SharedAlarms, SharedBackend,
 };
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -31,7 +31,7 @@ pub struct LoginOptions {
     /// What a login returns.
     pub tokens: TokenKind,
     /// What hashing a new password costs.
-    pub hash_cost: HashCost,
+    pub hash_cost: Live<HashCost>,
 }
 
 impl LoginOptions {
@@ -114,7 +114,7 @@ impl AccessControl {
     /// What hashing a new password costs.
     #[must_use]
     pub fn hash_cost(&self) -> HashCost {
-        self.0.options.hash_cost
+        self.0.options.hash_cost.get()
     }
 
     /// The audit log, for the protocols.

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::Duration;
 use synod_mvcc::Retention;
 use tokio::sync::watch;
 
@@ -16,7 +15,6 @@ struct SharedLimits {
     /// 0 is none.
     quota_bytes: AtomicU64,
     holds_defaults: AtomicBool,
-    commit_id_lifetime: watch::Sender<Option<Duration>>,
 }
 
 impl DataLimits {
@@ -50,17 +48,6 @@ impl DataLimits {
     #[must_use]
     pub fn quota_bytes(&self) -> Option<u64> {
         Some(self.0.quota_bytes.load(Ordering::Relaxed)).filter(|bytes| *bytes > 0)
-    }
-
-    /// How long the ids of new commits are kept by default; zero is for ever. `None` until this node has seen the cluster's settings.
-    #[must_use]
-    pub fn commit_id_lifetime(&self) -> Option<Duration> {
-        *self.0.commit_id_lifetime.borrow()
-    }
-
-    /// Decides what [`DataLimits::commit_id_lifetime`] returns.
-    pub fn set_commit_id_lifetime(&self, lifetime: Duration) {
-        self.0.commit_id_lifetime.send_replace(Some(lifetime));
     }
 
     /// Whether a service may delete data by a default. Not before this node has seen the cluster's settings, which may keep that data.

@@ -48,6 +48,7 @@ mod jwt;
 mod key_spaces;
 mod limits;
 mod lines;
+mod live;
 mod logins;
 mod members;
 mod memory;
@@ -97,6 +98,7 @@ pub use key_spaces::{
     KeySpace, KeySpaceChange, KeySpaceRefusal, KeySpaceReplica, KeySpaceSettings,
 };
 pub use limits::RIGHTS_CONFIRMED_FOR;
+pub use live::Live;
 pub use members::{HandOverRefusal, Member, MemberChange, MemberRefusal};
 pub use memory::MemoryBackend;
 pub use overview::{

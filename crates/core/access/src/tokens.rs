@@ -1,5 +1,6 @@
 //! Issues tokens after a login, and knows those that a node has seen.
 
+use crate::Live;
 use crate::jwt::{Claims, JwtKey};
 use crate::limits::{TOKENS_KNOWN_MAX, UNSEEN_TOKEN_MAX};
 use parking_lot::RwLock;
@@ -13,7 +14,7 @@ use synod_auth::{Settings, Token, TokenKey};
 #[derive(Clone, Debug)]
 pub enum TokenKind {
     /// Signed with a secret of the cluster, and valid until this long after its last use.
-    Simple(Duration),
+    Simple(Live<Duration>),
     /// A JSON Web Token, and how long it is valid.
     Jwt(Arc<JwtKey>, Duration),
 }
@@ -21,7 +22,7 @@ pub enum TokenKind {
 impl Default for TokenKind {
     /// As in etcd.
     fn default() -> Self {
-        Self::Simple(Duration::from_secs(300))
+        Self::Simple(Duration::from_secs(300).into())
     }
 }
 
@@ -109,8 +110,8 @@ impl Tokens {
         if until < now {
             return None;
         }
-        if let TokenKind::Simple(ttl) = self.kind {
-            let renewed = now.saturating_add(ttl.as_secs());
+        if let TokenKind::Simple(ttl) = &self.kind {
+            let renewed = now.saturating_add(ttl.get().as_secs());
             // Written once a second, because every request comes by here.
             if until < renewed {
                 session.until.store(renewed, Ordering::Relaxed);
@@ -133,7 +134,7 @@ impl Tokens {
                 is_new.then(|| Session {
                     user: token.user.into(),
                     login: Login::Version(token.version),
-                    until: AtomicU64::new(now.saturating_add(ttl.as_secs())),
+                    until: AtomicU64::new(now.saturating_add(ttl.get().as_secs())),
                 })
             }
             TokenKind::Jwt(key, _) => {
@@ -172,7 +173,7 @@ mod tests {
     }
 
     fn simple() -> Tokens {
-        Tokens::new(TokenKind::Simple(Duration::from_secs(TTL)))
+        Tokens::new(TokenKind::Simple(Duration::from_secs(TTL).into()))
     }
 
     fn jwt() -> Tokens {
@@ -194,7 +195,8 @@ mod tests {
     #[test]
     fn a_token_may_be_valid_for_ever() {
         let key = JwtKey::new("HS256", None, Some(b"secret")).unwrap();
-        for kind in [TokenKind::Simple(Duration::MAX), TokenKind::Jwt(Arc::new(key), Duration::MAX)]
+        for kind in
+            [TokenKind::Simple(Duration::MAX.into()), TokenKind::Jwt(Arc::new(key), Duration::MAX)]
         {
             let tokens = Tokens::new(kind);
             let token = tokens.issue("ann", &settings(), 1000, [0; 8]).unwrap();

@@ -4,7 +4,7 @@ use crate::metrics::Metrics;
 use crate::origins::Origins;
 use crate::peer::Peer;
 use crate::shutdown::ShutdownSignal;
-use synod_access::{Access, AccessControl, Context, Credentials};
+use synod_access::{Access, AccessControl, Context, Credentials, Live};
 use synod_consensus::GroupId;
 use synod_memory::Memory;
 use tonic::codegen::http::{Extensions, HeaderMap};
@@ -21,7 +21,7 @@ pub struct Frontend {
     /// The memory for requests and responses.
     pub memory: Memory,
     /// The web pages that may send requests.
-    pub origins: Origins,
+    pub origins: Live<Origins>,
     /// Tells the ports to stop.
     pub closing: ShutdownSignal,
     /// The services beside the key space, such as files, which protocols find by type. The ports of teams have only their [`Site`](crate::Site).
@@ -38,7 +38,7 @@ impl Frontend {
             access_control,
             context,
             metrics: Metrics::default(),
-            origins: Origins::default(),
+            origins: Live::default(),
             closing,
             extensions: Extensions::new(),
         }

@@ -101,7 +101,7 @@ impl Pages {
 
     /// Answers a request that is not gRPC.
     async fn answer(self: Arc<Self>, request: Request<Body>, others: Services) -> Response<Body> {
-        let allowed = match self.frontend.origins.check(request.headers()) {
+        let allowed = match self.frontend.origins.with(|it| it.check(request.headers())) {
             Ok(allowed) => allowed,
             Err(forbidden) => return forbidden.answer(),
         };

@@ -32,7 +32,10 @@ impl Peer {
         if !is_forwarded(headers) {
             return self.clone();
         }
-        let channel = match &self.proxies {
+        // The operator may have withdrawn the trust since the connection began.
+        let is_trusted =
+            |proxies: &&TrustedProxies| self.address.is_some_and(|it| proxies.contains(it));
+        let channel = match self.proxies.as_ref().filter(is_trusted) {
             Some(proxies) => proxies.forwarded_channel(headers),
             None => Channel::default(),
         };

@@ -6,8 +6,7 @@
 use ipnet::IpNet;
 use std::net::IpAddr;
 use std::str::FromStr;
-use std::sync::Arc;
-use synod_access::Channel;
+use synod_access::{Channel, Live};
 use synod_contract::proxies::SCHEME_UNVERIFIED;
 use tokio::net::TcpStream;
 use tonic::codegen::http::{HeaderMap, HeaderName, header};
@@ -28,7 +27,7 @@ static PROXY_HEADERS: [HeaderName; 5] = [
 ];
 
 /// An address or a network from which proxies connect.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ProxyNetwork(IpNet);
 
 impl FromStr for ProxyNetwork {
@@ -50,18 +49,20 @@ impl FromStr for ProxyNetwork {
 
 /// The proxies that may say who their clients are. The default has none.
 #[derive(Clone, Debug, Default)]
-pub struct TrustedProxies(Arc<[ProxyNetwork]>);
+pub struct TrustedProxies(pub Live<Vec<ProxyNetwork>>);
 
 impl TrustedProxies {
     /// Trusts whatever connects from these networks.
     #[must_use]
     pub fn new(networks: &[ProxyNetwork]) -> Self {
-        Self(networks.into())
+        Self(networks.to_vec().into())
     }
 
     /// A port that listens on `[::]` sees IPv4 clients at mapped addresses, which count as IPv4 here.
-    fn contains(&self, address: IpAddr) -> bool {
-        self.0.iter().any(|ProxyNetwork(network)| network.contains(&address.to_canonical()))
+    pub(crate) fn contains(&self, address: IpAddr) -> bool {
+        let has_address =
+            |ProxyNetwork(network): &ProxyNetwork| network.contains(&address.to_canonical());
+        self.0.with(|networks| networks.iter().any(has_address))
     }
 
     /// The channel of a request that one of these proxies has sent.

@@ -6,7 +6,7 @@ use crate::limits::{COMPARE_INTERVAL, REPAIR_AFTER_DEFAULT, REQUEST_TIMEOUT_DEFA
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
-use synod_access::ClusterKind;
+use synod_access::{ClusterKind, Live};
 use synod_balance::Policy;
 use synod_catalog::{PlaceSettings, Service};
 use synod_consensus::{ELECTION_TIMEOUT_DEFAULT, HEARTBEAT_INTERVAL_DEFAULT, Protocol};
@@ -60,7 +60,7 @@ pub struct NodeConfig {
     /// The node's zone and capacity; published to the cluster.
     pub place: PlaceSettings,
     /// The replicas of a member that was away for so long are recreated elsewhere. The same on every node.
-    pub repair_after: Duration,
+    pub repair_after: Live<Duration>,
     /// The pause between two comparisons of a group's contents in the background.
     pub compare_interval: Duration,
     /// How clients of key spaces that this node does not store are spread over the members that do.
@@ -77,7 +77,7 @@ pub struct NodeConfig {
     /// Commands that add data are refused once the engine holds more than this many bytes.
     pub quota_bytes: Option<u64>,
     /// When appends to topics are refused. Messages do not count for `quota_bytes`.
-    pub streams: StreamLimits,
+    pub streams: Live<StreamLimits>,
     /// The size of [`synod_catalog::Reserve::Shared`], without the room for a rewrite; `None` for the default.
     pub services_reserve_bytes: Option<u64>,
     /// When bulk work is slowed down for small writes, and how far.
@@ -143,14 +143,14 @@ impl NodeConfig {
             key_space_host: None,
             key_space_listen_hosts: Vec::new(),
             place: PlaceSettings::default(),
-            repair_after: REPAIR_AFTER_DEFAULT,
+            repair_after: REPAIR_AFTER_DEFAULT.into(),
             compare_interval: COMPARE_INTERVAL,
             relay_policy: Policy::default(),
             election_timeout: ELECTION_TIMEOUT_DEFAULT,
             heartbeat_interval: HEARTBEAT_INTERVAL_DEFAULT,
             request_timeout: REQUEST_TIMEOUT_DEFAULT,
             quota_bytes: None,
-            streams: StreamLimits::default(),
+            streams: Live::default(),
             services_reserve_bytes: None,
             pacing: PacerOptions::default(),
             memory: Memory::default(),

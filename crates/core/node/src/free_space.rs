@@ -16,7 +16,7 @@ use crate::limits::{SPACE_CHECK_INTERVAL, STREAMS_RESERVE_BYTES_DEFAULT};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use suspension::{Need, Needs, Suspensions};
-use synod_access::{DISK_FULL, LackOfSpace, MemberProblem};
+use synod_access::{DISK_FULL, LackOfSpace, Live, MemberProblem};
 use synod_consensus::{GroupId, Membership, StoreId};
 use synod_group_host::{Admission, Engines};
 use synod_storage::Space;
@@ -146,7 +146,7 @@ impl Grace {
 /// Runs as long as the node.
 pub(crate) async fn watch_space(
     node: NodeHandle,
-    limits: StreamLimits,
+    limits: Live<StreamLimits>,
     services_reserve_bytes: Option<u64>,
 ) {
     let mut needs = Needs::default();
@@ -160,7 +160,7 @@ pub(crate) async fn watch_space(
             data_groups = node.stream_groups().unwrap_or_default().data;
             needs = Needs::read(&node, &data_groups);
         }
-        let disk = node.measure_disk(&engines);
+        let (disk, limits) = (node.measure_disk(&engines), limits.get());
         let lack = node.measure_space(limits, &data_groups, disk);
         if let Some(disk) = disk {
             node.measure_space_for_services(services_reserve_bytes, disk);

@@ -6,7 +6,7 @@ use crate::limits::{CONCURRENT_SCANS_MAX, CONCURRENT_SNAPSHOTS_MAX, Limits};
 use std::ops::Deref;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use synod_access::{Access, AccessControl, Context};
+use synod_access::{Access, AccessControl, Context, Live};
 use synod_frontend::accounting::Accounting;
 use synod_frontend::usage::Usage;
 use synod_frontend::{Frontend, ShutdownSignal};
@@ -25,8 +25,7 @@ pub struct ServiceBase {
 
 /// What calls of one port share.
 pub struct Shared {
-    /// What the operator has set.
-    pub limits: Limits,
+    limits: Live<Limits>,
     /// Tells open streams that the server stops.
     pub closing: ShutdownSignal,
     /// See [`CONCURRENT_SNAPSHOTS_MAX`].
@@ -40,6 +39,13 @@ pub struct Shared {
     pub(crate) had_leader: AtomicBool,
 }
 
+impl Shared {
+    /// What the operator has set.
+    pub fn limits(&self) -> Limits {
+        self.limits.get()
+    }
+}
+
 impl Deref for ServiceBase {
     type Target = Shared;
 
@@ -51,10 +57,10 @@ impl Deref for ServiceBase {
 impl ServiceBase {
     /// For the port of `frontend`.
     #[must_use]
-    pub fn new(frontend: &Frontend, limits: Limits) -> Self {
+    pub fn new(frontend: &Frontend, limits: impl Into<Live<Limits>>) -> Self {
         let (access_control, context) = (frontend.access_control.clone(), frontend.context.clone());
         let shared = Shared {
-            limits,
+            limits: limits.into(),
             closing: frontend.closing.clone(),
             snapshots: Arc::new(Semaphore::new(CONCURRENT_SNAPSHOTS_MAX)),
             usage: frontend.metrics.usage(),

@@ -54,7 +54,7 @@ impl Call {
     /// Waits until this member has known a leader. Once `leaderless_grace` of the limits is over, the
     /// client should try another member.
     pub async fn wait_for_first_leader(&self) -> Result<(), Status> {
-        let deadline = Instant::now() + self.limits.leaderless_grace;
+        let deadline = Instant::now() + self.limits().leaderless_grace;
         while self.leadership().leader.is_none() && !self.had_leader.load(Ordering::Relaxed) {
             if Instant::now() >= deadline {
                 return Err(no_leader_yet());
@@ -83,7 +83,7 @@ impl Call {
     /// before its intents are resolved.
     pub async fn settled_reader(&self) -> Result<Reader, Status> {
         let end = |transaction| async move {
-            let mut intent_retry = IntentRetry::new(self.limits.intent_timeout);
+            let mut intent_retry = IntentRetry::new(self.limits().intent_timeout);
             while self.reader().await?.prepared(transaction).map_err(|it| fatal(&it))?.is_some() {
                 intent_retry.resolve(self, transaction).await?;
             }
@@ -177,7 +177,7 @@ impl Call {
     /// Proposes a command, and returns the reply with the revision after it. A command that an
     /// intent blocked had no effect, so it is proposed again once the intent is resolved.
     pub async fn propose(&self, command: Command) -> Result<(Reply, Revision), Status> {
-        let mut intent_retry = IntentRetry::new(self.limits.intent_timeout);
+        let mut intent_retry = IntentRetry::new(self.limits().intent_timeout);
         loop {
             self.check_may_get_leader()?;
             let applied = self.access.propose(&command).await.map_err(failure)?;
@@ -209,7 +209,7 @@ impl Call {
         mut request: R,
         read: impl Fn(&Reader, &R) -> Result<T, ReadError> + Copy + Send + 'static,
     ) -> Result<(T, Revision), Status> {
-        let mut intent_retry = IntentRetry::new(self.limits.intent_timeout);
+        let mut intent_retry = IntentRetry::new(self.limits().intent_timeout);
         let mut has_newest_rights = false;
         loop {
             if std::mem::replace(&mut confirmed, true) {

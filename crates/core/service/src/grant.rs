@@ -26,7 +26,7 @@ pub async fn grant(
     ttl_seconds: i64,
     linger_seconds: u32,
 ) -> Result<Granted, Status> {
-    let ttl_seconds = ttl_seconds.max(base.limits.lease_ttl_seconds_min);
+    let ttl_seconds = ttl_seconds.max(base.limits().lease_ttl_seconds_min);
     check_lease_count(base)?;
     for _ in 0..LEASE_ID_DRAWS_MAX {
         let lease = if asked == LeaseId::NONE { draw_id() } else { asked };

@@ -92,10 +92,11 @@ pub struct Limits {
 }
 
 impl Limits {
-    /// The size limit of a message on the wire, in bytes: see [`REQUEST_OVERHEAD_BYTES`].
+    /// The size limit of a message on the wire, in bytes: see [`REQUEST_OVERHEAD_BYTES`]. A port keeps the one that it has opened
+    /// with, so it is never below 2 MiB, the highest limit for requests that the operator can set later.
     #[must_use]
     pub fn message_bytes_max(&self) -> usize {
-        self.request_bytes_max + REQUEST_OVERHEAD_BYTES
+        self.request_bytes_max.max(REQUEST_BYTES_MAX) + REQUEST_OVERHEAD_BYTES
     }
 }
 

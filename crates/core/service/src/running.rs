@@ -164,7 +164,7 @@ type CountPartitions = dyn Fn(&str) -> Option<u64> + Send + Sync;
 macro_rules! limited {
     ($base:expr, $server:ident, $service:expr) => {
         $server::new($service)
-            .max_decoding_message_size($base.limits.message_bytes_max())
+            .max_decoding_message_size($base.limits().message_bytes_max())
             .max_encoding_message_size(usize::MAX)
     };
 }

@@ -3,21 +3,21 @@
 use crate::handle::NodeHandle;
 use crate::limits::SETTLED_CHECK_INTERVAL;
 use std::time::Duration;
-use synod_access::{Backend, Context, Failure};
+use synod_access::{Backend, Context, Failure, Live};
 use synod_catalog::{Absences, Replicas, set_away};
 use synod_consensus::GroupId;
 use tokio::time::sleep;
 use tracing::{debug, info};
 
 /// Runs as long as the node. Replicas of a member are recreated elsewhere if it was silent for `repair_after`.
-pub(crate) async fn watch_members(node: NodeHandle, repair_after: Duration) {
+pub(crate) async fn watch_members(node: NodeHandle, repair_after: Live<Duration>) {
     let mut absences = Absences::default();
     loop {
         sleep(node.host().clock().until_check(SETTLED_CHECK_INTERVAL)).await;
         let leads = node.host().status().meta().leader() == Some(node.store());
         if !leads {
             absences = Absences::default();
-        } else if let Err(failure) = node.note_absences(&mut absences, repair_after).await {
+        } else if let Err(failure) = node.note_absences(&mut absences, repair_after.get()).await {
             debug!("cannot note yet who is away: {failure}");
         }
     }

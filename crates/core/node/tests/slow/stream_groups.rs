@@ -14,7 +14,7 @@ use synod_catalog::{DataGroups, Service, ServiceGroups, Storage, StreamGroups};
 use synod_consensus::{GroupId, LogIndex, Protocol};
 use synod_kafka_rules::STREAMS;
 use synod_mvcc::SnapshotChunk;
-use synod_node::{Node, NodeConfig, RestoredService, RestoredState};
+use synod_node::{Node, NodeConfig, RestoredService, RestoredState, StreamLimits};
 use tokio::time::sleep;
 
 const META: Context = Context::new(GroupId::META);
@@ -51,6 +51,10 @@ async fn route_when(
         }
     })
     .await
+}
+
+fn with_reserve(bytes: u64) -> synod_access::Live<StreamLimits> {
+    StreamLimits { reserve_bytes: Some(bytes), quota_bytes: None }.into()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -125,9 +129,9 @@ async fn every_data_group_requires_a_change_of_rights_before_it_returns_also_on_
 #[tokio::test(flavor = "multi_thread")]
 async fn appends_need_a_majority_with_space() {
     let env = TestEnv::new(&["a", "b", "c"], Protocol::Raft);
-    let reserve_of = |name: &str| Some(if name == "c" { u64::MAX } else { 0 });
+    let reserve_of = |name: &str| if name == "c" { u64::MAX } else { 0 };
     let mut nodes =
-        env.start_all(|config| config.streams.reserve_bytes = reserve_of(&config.name)).await;
+        env.start_all(|config| config.streams = with_reserve(reserve_of(&config.name))).await;
     let group = create(&nodes["a"], 3).await.data[0];
     let handle = nodes["a"].handle();
     until(|| handle.overview().unwrap().members.iter().any(|member| member.lacks_space.is_some()))
@@ -142,7 +146,7 @@ async fn appends_need_a_majority_with_space() {
 async fn every_node_knows_that_a_majority_without_space_stops_the_appends() {
     let env = TestEnv::new(&["a", "b", "c"], Protocol::Raft);
     let configure = |config: &mut NodeConfig| {
-        config.streams.reserve_bytes = Some(if config.name == "a" { 0 } else { u64::MAX });
+        config.streams = with_reserve(if config.name == "a" { 0 } else { u64::MAX });
     };
     let nodes = env.start_all(|_| {}).await;
     let groups = create(&nodes["a"], 3).await;

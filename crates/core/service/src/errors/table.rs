@@ -326,7 +326,7 @@ impl Error {
             Self::PortNeedsLogins => (
                 Code::FailedPrecondition,
                 "synod: other machines reach a port of a member, and only authentication keeps strangers out: \
-                 restart every member with --insecure first",
+                 restart every member with --insecure first, and unset without-client-certs",
             ),
             Self::NameInPolicy => (
                 Code::FailedPrecondition,

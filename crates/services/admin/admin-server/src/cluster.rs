@@ -5,8 +5,8 @@ use crate::monitoring::Monitor;
 use futures::future::BoxFuture;
 use std::sync::Arc;
 use synod_access::{
-    ClusterEvent, ClusterVersions, Copies, KeySpaceMove, MemberShare, MemberVersion, NodeView,
-    PlacementPlan,
+    ClusterEvent, ClusterVersions, Copies, KeySpaceMove, Live, MemberShare, MemberVersion,
+    NodeView, PlacementPlan,
 };
 use synod_api::synod::cluster::v1 as pb;
 use synod_service::errors::{failure, not_here};
@@ -19,7 +19,7 @@ pub struct ProtocolPorts {
     /// As clients on other machines need them.
     pub ports: Vec<pb::Port>,
     /// The host name that leads to any member, if the cluster has one.
-    pub service_name: Option<String>,
+    pub service_name: Live<Option<String>>,
 }
 
 /// Lets the node become the installed binary. The service finds it among the extensions of its frontend.
@@ -160,7 +160,7 @@ impl pb::cluster_server::Cluster for Cluster {
         Ok(Response::new(pb::PortsResponse {
             header: Some(header::without_revision(&call)),
             ports: self.1.ports.clone(),
-            service_name: self.1.service_name.clone().unwrap_or_default(),
+            service_name: self.1.service_name.get().unwrap_or_default(),
         }))
     }
 

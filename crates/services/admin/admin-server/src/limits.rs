@@ -80,9 +80,6 @@ pub(crate) const LARGE_PROBE_BYTES: u16 = 16 << 10;
 /// How often one member collects the cluster's health for alerts and the history.
 pub(crate) const WATCH_INTERVAL: Duration = Duration::from_secs(15);
 
-/// How long a finding lasts before it is announced, unless the operator says otherwise: longer than the restart of a member.
-pub(crate) const ALERT_AFTER_SECONDS_DEFAULT: u64 = 60;
-
 /// How long a member runs before its silence about an earlier finding counts. Its probes need a minute to find a cause again, and
 /// its forecasts two.
 pub(crate) const SETTLING_TIME: Duration = Duration::from_mins(3);

@@ -47,7 +47,7 @@ impl pb::locks_server::Locks for Locks {
         request: Request<pb::AcquireRequest>,
     ) -> Result<Response<pb::AcquireResponse>, Status> {
         let (locks, request) = self.0.admit(request)?;
-        check_size(&request, &locks.base.limits)?;
+        check_size(&request, &locks.base.limits())?;
         if request.lease == LeaseId::NONE.0 {
             return Err(no_lease());
         }

@@ -44,7 +44,8 @@ mod verdict;
 
 pub use measure::NodeFacts;
 pub use monitor::{Monitor, ReadChunkLayout};
-pub(crate) use outside::parse_outside_url;
+pub use notifications::AlertOptions;
+pub use outside::parse_outside_url;
 pub use reports::FlagValue;
 
 use crate::limits::{

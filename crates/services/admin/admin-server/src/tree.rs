@@ -7,6 +7,7 @@ use bytes::Bytes;
 use synod_api::synod::tree::v1 as pb;
 use synod_mvcc::{Command, Reply, Revision};
 use synod_service::errors::failure;
+use synod_service::limits::REQUEST_OVERHEAD_BYTES;
 use synod_service::{Call, ServiceBase, header};
 use synod_znodes::{AclEntry, Import, Znode};
 use tonic::{Request, Response, Status};
@@ -22,6 +23,7 @@ impl pb::tree_server::Tree for Tree {
     ) -> Result<Response<pb::ImportResponse>, Status> {
         let (call, request) = self.0.admit(request)?;
         call.require_root().await?;
+        check_size(&call, &request)?;
         found_tree(&call).await?;
         let revision = propose(&call, request.znodes.into_iter().map(import).collect()).await?;
         let header = Some(header::at(&call, revision));
@@ -34,11 +36,20 @@ impl pb::tree_server::Tree for Tree {
     ) -> Result<Response<pb::RestoreZnodesResponse>, Status> {
         let (call, request) = self.0.admit(request)?;
         call.require_root().await?;
+        check_size(&call, &request)?;
         found_tree(&call).await?;
         let skipped = restore::restore(&call, request).await?;
         let header = Some(header::without_revision(&call));
         Ok(Response::new(pb::RestoreZnodesResponse { header, skipped }))
     }
+}
+
+/// The overhead lets the largest znode of ZooKeeper's port pass by default.
+fn check_size(call: &Call, request: &impl prost::Message) -> Result<(), Status> {
+    if request.encoded_len() > call.limits().request_bytes_max + REQUEST_OVERHEAD_BYTES {
+        return Err(synod_service::errors::Error::TooLarge.into());
+    }
+    Ok(())
 }
 
 /// Creates the tree, unless the cluster has one.

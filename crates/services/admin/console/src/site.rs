@@ -76,7 +76,7 @@ impl Console {
         };
         let visitor = Visitor::new(Arc::clone(&self), host, &request);
         let advertised = visitor.access.members().into_iter().flat_map(|it| it.client_urls);
-        let urls = advertised.chain(self.frontend.origins.listed().iter().cloned());
+        let urls = advertised.chain(self.frontend.origins.with(|it| it.listed().to_vec()));
         if !visitor.is_encrypted && !hosts::is_own(&visitor.host, urls) {
             let text = "synod: the console does not answer under this host name, which a foreign web page \
                         could have pointed here. Use the member's address or advertised URL, use TLS, or \

@@ -7,7 +7,7 @@ use parking_lot::{Mutex, MutexGuard};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use synod_access::{Access, FindingKind, MemberProblem};
+use synod_access::{Access, FindingKind, Live, MemberProblem};
 use synod_metrics::Text;
 use synod_tls::HostSigner;
 use tokio::task::spawn_blocking;
@@ -36,9 +36,19 @@ pub struct RenewerOptions {
     pub publish_directory: Option<PathBuf>,
 }
 
+impl RenewerOptions {
+    fn hosts_with(&self, further: &Live<Vec<String>>) -> Hosts {
+        let mut hosts = self.hosts.clone();
+        hosts.clients.extend(further.get());
+        hosts
+    }
+}
+
 /// Keeps the certificates of one member valid.
 pub struct Renewer {
     options: RenewerOptions,
+    /// The hosts for clients that the cluster's settings add.
+    further_hosts: Live<Vec<String>>,
     /// The last confirmed record. The local replica can be older after a start.
     record: Mutex<Option<ClusterRecord>>,
     renewals: AtomicU64,
@@ -49,8 +59,11 @@ impl Renewer {
     ///
     /// # Errors
     /// The directory was never set up, or cannot be used.
-    pub fn open(options: RenewerOptions) -> Result<Arc<Self>, Error> {
-        let RenewerOptions { pki, hosts, .. } = &options;
+    pub fn open(
+        options: RenewerOptions,
+        further_hosts: Live<Vec<String>>,
+    ) -> Result<Arc<Self>, Error> {
+        let (pki, hosts) = (&options.pki, &options.hosts_with(&further_hosts));
         let record = pki.mirror()?;
         let renewals = match &record {
             Some(record) => pki.refresh(record, hosts, Moment::now())?,
@@ -63,13 +76,19 @@ impl Renewer {
                 )));
             }
         };
-        Ok(Arc::new(Self { options, record: Mutex::new(record), renewals: renewals.into() }))
+        Ok(Arc::new(Self {
+            options,
+            further_hosts,
+            record: Mutex::new(record),
+            renewals: renewals.into(),
+        }))
     }
 
     /// Runs as long as the node. `meta` is the node's access to group 0. `reload` returns once the ports use the current files.
     pub async fn run(self: Arc<Self>, meta: Access, reload: impl Fn() + Clone + Send + 'static) {
         let mut changed = meta.revision_changed().ok();
         loop {
+            let hosts_changed = self.further_hosts.changed();
             let followed = self.follow(&meta).await;
             let is_applied = self.apply(&meta, reload.clone()).await;
             let done = match followed {
@@ -82,6 +101,7 @@ impl Renewer {
                 (Ok(()), None) => changed = meta.revision_changed().ok(),
                 (Ok(()), Some(changed)) => tokio::select! {
                     _ = changed.changed() => {}
+                    () = hosts_changed => {}
                     () = meta.environment().clock.sleep(CHECK_INTERVAL) => {}
                 },
             }
@@ -111,7 +131,8 @@ impl Renewer {
         let Some(record) = self.record().clone() else { return false };
         let (this, meta) = (Arc::clone(self), meta.clone());
         let applied = spawn_blocking(move || {
-            let RenewerOptions { pki, hosts, publish_directory } = &this.options;
+            let RenewerOptions { pki, publish_directory, .. } = &this.options;
+            let hosts = &this.options.hosts_with(&this.further_hosts);
             let stepped_seconds = meta.environment().clock.stepped().as_secs();
             let published = publish_directory.as_ref().map(|it| publish(it, &record, &meta));
             let signed = pki.refresh(&record, hosts, Moment { stepped_seconds, ..Moment::now() });

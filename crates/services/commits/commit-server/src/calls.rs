@@ -3,7 +3,7 @@
 use crate::errors::in_key_space;
 use crate::limits::{TRANSACTION_PARTS_OF_FULL_SIZE, ZNODE_DIGESTS_MAX};
 use crate::{IdLifetime, Participants};
-use synod_access::Access;
+use synod_access::{Access, Live};
 use synod_api::synod::transactions::v1 as pb;
 use synod_api::synod::transactions::v1::transactions_server::TransactionsServer;
 use synod_frontend::Peer;
@@ -18,9 +18,9 @@ pub fn add_calls(
     routes: Routes,
     base: &ServiceBase,
     participants: Participants,
-    id_lifetime: IdLifetime,
+    id_lifetime: Live<IdLifetime>,
 ) -> Routes {
-    let request_bytes_max = base.limits.message_bytes_max() * TRANSACTION_PARTS_OF_FULL_SIZE;
+    let request_bytes_max = base.limits().message_bytes_max() * TRANSACTION_PARTS_OF_FULL_SIZE;
     let service = Transactions { base: base.clone(), participants, id_lifetime };
     let server = limited!(base, TransactionsServer, service);
     routes.add_service(server.max_decoding_message_size(request_bytes_max))
@@ -29,8 +29,7 @@ pub fn add_calls(
 struct Transactions {
     base: ServiceBase,
     participants: Participants,
-    /// The default until the node has seen the cluster's settings.
-    id_lifetime: IdLifetime,
+    id_lifetime: Live<IdLifetime>,
 }
 
 /// A request, and who has sent it.
@@ -46,9 +45,7 @@ impl Transactions {
         let peer = request.extensions().get().cloned();
         let (call, message) = self.base.admit(request)?;
         call.access.require_transactions().map_err(failure)?;
-        let current = call.access.environment().data_limits.commit_id_lifetime();
-        let id_lifetime = current.map_or(self.id_lifetime, IdLifetime::from);
-        Ok((Client { call, id_lifetime, peer }, message))
+        Ok((Client { call, id_lifetime: self.id_lifetime.get(), peer }, message))
     }
 }
 

@@ -101,7 +101,7 @@ impl Client {
 
     /// After an error, this request has certainly written nothing.
     async fn carry_out(&self, plan: &Plan, request: &pb::CommitRequest) -> Result<Outcome, Status> {
-        plan.check(&self.call.limits)?;
+        plan.check(&self.call.limits())?;
         let time_ms = self.call.access.environment().clock.now_ms().cast_signed();
         let author = Author { time_ms, identities: self.identities(&request.znode_digests)? };
         let mut shares = Shares::default();

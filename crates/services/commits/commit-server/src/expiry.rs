@@ -33,13 +33,6 @@ impl Default for IdLifetime {
     }
 }
 
-/// Zero is for ever.
-impl From<Duration> for IdLifetime {
-    fn from(lifetime: Duration) -> Self {
-        Self(Some(lifetime).filter(|lifetime| !lifetime.is_zero()))
-    }
-}
-
 /// Runs until it is dropped. It works while this node leads the default key space.
 pub async fn expire_ids(node: Access) {
     let node = node.in_group(GroupId::DEFAULT);

@@ -100,7 +100,7 @@ pub(crate) async fn range(
 
 pub(crate) async fn put(call: &Call, request: pb::PutRequest) -> Result<pb::PutResponse, Status> {
     validate::put(&request)?;
-    validate::size(&request, &call.limits)?;
+    validate::size(&request, &call.limits())?;
     let (reply, revision) = call.propose(Command::Put(convert::put(request))).await?;
     let Reply::Put(reply) = reply else { unreachable!("a put is answered as a put") };
     Ok(convert::put_reply(reply, header::at(call, revision)))
@@ -111,7 +111,7 @@ pub(crate) async fn delete_range(
     request: pb::DeleteRangeRequest,
 ) -> Result<pb::DeleteRangeResponse, Status> {
     validate::delete(&request)?;
-    validate::size(&request, &call.limits)?;
+    validate::size(&request, &call.limits())?;
     let delete = convert::delete(request);
     let _reservation = if delete.want_previous {
         let success = vec![TxnOperation::Delete(delete.clone())];
@@ -128,8 +128,8 @@ pub(crate) async fn txn(
     call: &Call,
     request: pb::TxnRequest,
 ) -> Result<(pb::TxnResponse, Reservation), Status> {
-    validate::txn(&request, &call.limits)?;
-    validate::size(&request, &call.limits)?;
+    validate::txn(&request, &call.limits())?;
+    validate::size(&request, &call.limits())?;
     let serializable = convert::is_serializable(&request);
     let txn = convert::txn(request);
     txn.check_duplicates().map_err(refusal)?;

@@ -26,7 +26,7 @@ pub(crate) fn whole(answer: pb::RangeResponse) -> Chunks {
 
 /// Reads the first chunk, which decides the revision. The stream reads the others.
 pub(crate) async fn open(base: Call, request: pb::RangeRequest) -> Result<Chunks, Status> {
-    let list = List::new(request, base.limits.request_bytes_max);
+    let list = List::new(request, base.limits().request_bytes_max);
     let (first, rest) = list.next(&base).await?;
     let others = try_unfold((base, rest), |(base, rest)| async move {
         let Some(list) = rest else { return Ok(None) };

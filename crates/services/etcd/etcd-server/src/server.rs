@@ -21,7 +21,7 @@ use crate::wakeups::Wakeups;
 use crate::watch::Watch;
 use futures::future::BoxFuture;
 use std::sync::Arc;
-use synod_access::AccessControl;
+use synod_access::{AccessControl, Live};
 use synod_frontend::grpc::{self, FastPath};
 use synod_frontend::http::{self, Handlers, Services};
 use synod_frontend::{ClientPort, Dialect, Frontend, Pages, ShutdownSignal, Site};
@@ -38,7 +38,7 @@ const DIALECT: Dialect =
 
 /// etcd's services as routes.
 fn routes(base: &ServiceBase, locks: &LockPort, wakeups: Wakeups) -> Routes {
-    let message_bytes = base.limits.message_bytes_max();
+    let message_bytes = base.limits().message_bytes_max();
     // Responses are not limited: a range may be larger than any request.
     macro_rules! service {
         ($server:ident, $service:ident) => {
@@ -122,11 +122,11 @@ type Extend<'a> = Box<dyn FnOnce(Routes, &ServiceBase, &LockPort) -> Routes + 'a
 pub fn serve_with(
     port: ClientPort,
     frontend: Frontend,
-    limits: Limits,
+    limits: impl Into<Live<Limits>>,
     extend: Extend<'_>,
 ) -> BoxFuture<'static, ()> {
-    let (pages, message_bytes_max) = (pages(frontend.clone()), limits.message_bytes_max());
     let base = ServiceBase::new(&frontend, limits);
+    let (pages, message_bytes_max) = (pages(frontend.clone()), base.limits().message_bytes_max());
     let wakeups = Wakeups::new(base.as_node());
     let locks = LockPort::new(base.clone(), wakeups.clone());
     let routes = extend(routes(&base, &locks, wakeups), &base, &locks);

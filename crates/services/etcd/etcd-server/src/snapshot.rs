@@ -52,7 +52,7 @@ pub(crate) async fn open(base: &Call) -> Result<Blobs, Status> {
         accounts: base.access.known_accounts(),
         term: base.leadership().term,
         directory: std::env::temp_dir(),
-        stall_timeout: base.limits.snapshot_stall_timeout,
+        stall_timeout: base.limits().snapshot_stall_timeout,
         blobs,
     };
     let task = tokio::task::spawn_blocking(move || {

@@ -82,7 +82,7 @@ impl Wakeups {
     /// Runs until no stream is open, or the key space cannot be read. The streams then meet that error themselves.
     async fn follow(self, mut changed: watch::Receiver<u64>) {
         let node = &self.0.node;
-        let mut leader = LeaderCheck::new(node.limits.leaderless_grace);
+        let mut leader = LeaderCheck::new(node.limits().leaderless_grace);
         let mut ticks = interval(leader.grace / 4);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         changed.mark_changed();
@@ -128,7 +128,7 @@ impl Wakeups {
 fn limits_of(node: &Call) -> WatchLimits {
     let default = WatchLimits::default();
     let affordable = node.responses().limit_bytes() / MEMORY_PER_EVENT_BYTE;
-    let of_one_request = MEMORY_PER_EVENT_BYTE * node.limits.request_bytes_max;
+    let of_one_request = MEMORY_PER_EVENT_BYTE * node.limits().message_bytes_max();
     let revision_bytes_max = default.revision_bytes_max.min(affordable.max(of_one_request));
     WatchLimits { revision_bytes_max, ..default }
 }

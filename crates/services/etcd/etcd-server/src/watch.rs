@@ -100,7 +100,7 @@ impl Session {
             nothing: Arc::default(),
             has_messages: false,
             client_sends: true,
-            progress: progress_ticks(base.limits.watch_progress_interval),
+            progress: progress_ticks(base.limits().watch_progress_interval),
             sent: WatchProgress::follow(&base)?,
             held: base.accounting.hold(Resource::Watches, GRPC_PROTOCOL, address),
             newest: Object::default(),
@@ -242,6 +242,8 @@ impl Session {
     }
 
     fn tick_progress(&mut self) {
+        // The setting may have changed.
+        self.progress = progress_ticks(self.base.limits().watch_progress_interval);
         self.watches.awake().tick_progress();
         self.has_messages = true;
     }

@@ -220,7 +220,7 @@ impl Files {
         at: impl FnOnce(u64) -> Option<Retention>,
     ) -> Result<(), Error> {
         let (time_ms, max) =
-            (self.shared.cluster.clock().now_ms(), self.shared.options.retention_max);
+            (self.shared.cluster.clock().now_ms(), self.shared.options.retention_max.get());
         let max_ms = u64::try_from(max.as_millis()).unwrap_or(u64::MAX);
         match at(time_ms).map(|it| it.until_ms.saturating_sub(time_ms)) {
             Some(rest_ms) if !(1..=max_ms).contains(&rest_ms) => {

@@ -15,9 +15,9 @@ use tracing::{debug, warn};
 pub(crate) async fn collect(shared: &Arc<Shared>, leader: &Leader) {
     let node = LocalNode::new(shared);
     let term = LeaderTerm { leader, clock: shared.cluster.clock() };
-    let keep =
-        KeepDeleted { usually: shared.options.keep_deleted, when_full: KEEP_DELETED_WHEN_FULL };
     loop {
+        let usually = shared.options.keep_deleted.get();
+        let keep = KeepDeleted { usually, when_full: KEEP_DELETED_WHEN_FULL };
         let pause = match collect_next(&node, &term, keep).await {
             Ok(true) => COLLECT_PAUSE,
             Ok(false) => COLLECT_INTERVAL,

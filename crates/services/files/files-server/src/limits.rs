@@ -146,7 +146,7 @@ pub(crate) const INDEXING_STEPS_MAX: usize = 10;
 pub(crate) const COUNTED_IN_REQUEST_MAX: u64 = 10_000;
 
 /// After how many days without a new part an upload is aborted by default. A client can still resume it after a long weekend.
-pub(crate) const UPLOAD_EXPIRY_DAYS_DEFAULT: u32 = 7;
+pub const UPLOAD_EXPIRY_DAYS_DEFAULT: u32 = 7;
 
 /// The least time between two sweeps of the lifecycle rules.
 pub(crate) const SWEEP_INTERVAL_MIN: Duration = Duration::from_secs(5);

@@ -15,7 +15,7 @@ use std::panic::AssertUnwindSafe;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
-use synod_access::{AccessControl, Context, Peers};
+use synod_access::{AccessControl, Context, Live, Peers};
 use synod_consensus::GroupId;
 use synod_pacer::Pacer;
 use synod_service::{Leader, while_leading};
@@ -42,9 +42,9 @@ pub struct FilesOptions {
     /// The space that the store leaves free on each disk, in bytes; `None` for the defaults in [`limits`](crate::limits).
     pub reserve_bytes: Option<u64>,
     /// How long a deleted object stays readable for downloads that have begun. The leader's setting counts.
-    pub keep_deleted: Duration,
+    pub keep_deleted: Live<Duration>,
     /// How far from now a retention of object lock may end.
-    pub retention_max: Duration,
+    pub retention_max: Live<Duration>,
     /// The keys of objects that the cluster encrypts; none by default.
     pub master_keys: MasterKeys,
     /// [`STREAM_PIECE_BYTES`], except in tests.
@@ -63,8 +63,8 @@ impl FilesOptions {
             cluster: 0,
             recovered_from: None,
             reserve_bytes: None,
-            keep_deleted: KEEP_DELETED_DEFAULT,
-            retention_max: RETENTION_MAX_DEFAULT,
+            keep_deleted: KEEP_DELETED_DEFAULT.into(),
+            retention_max: RETENTION_MAX_DEFAULT.into(),
             master_keys: MasterKeys::default(),
             stream_piece_bytes: STREAM_PIECE_BYTES,
             pacer: Pacer::default(),

@@ -84,7 +84,7 @@ impl FileBackup {
         let (call, mut requests) = self.0.admit(request)?;
         call.require_root().await?;
         let files = self.1.as_ref().ok_or_else(no_files)?;
-        let (permit, time_limit) = (call.begin_snapshot()?, call.limits.snapshot_stall_timeout);
+        let (permit, time_limit) = (call.begin_snapshot()?, call.limits().snapshot_stall_timeout);
         let first = next(&mut requests, time_limit).await?.and_then(|it| it.kind);
         let Some(Received::Start(start)) = first else { return Err(unexpected()) };
         let restore = files

@@ -13,7 +13,7 @@ use synod_files_server::check_bucket_name;
 const LOCALHOST: &str = "localhost";
 
 /// A domain whose subdomains are buckets, such as `s3.example.org`.
-#[derive(Clone, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Domain(String);
 
 impl FromStr for Domain {
@@ -31,8 +31,8 @@ impl FromStr for Domain {
 }
 
 /// The host names that a node knows.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Hosts {
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Hosts {
     domains: Vec<Domain>,
     own_names: Vec<String>,
 }
@@ -49,7 +49,9 @@ pub(crate) enum Addressing {
 }
 
 impl Hosts {
-    pub(crate) fn new(mut domains: Vec<Domain>, own_names: &[String]) -> Self {
+    /// Takes the subdomains of `localhost` and of `domains` for buckets. The node's `own_names` never name a bucket.
+    #[must_use]
+    pub fn new(mut domains: Vec<Domain>, own_names: &[String]) -> Self {
         domains.push(Domain(LOCALHOST.to_owned()));
         Self { domains, own_names: own_names.iter().map(|name| normalized(name)).collect() }
     }

@@ -59,11 +59,10 @@ mod storage_class;
 mod time;
 mod xml;
 
-pub use hosts::Domain;
+pub use hosts::{Domain, Hosts};
 
-use hosts::Hosts;
 use service::Service;
-use synod_access::Failure;
+use synod_access::{Failure, Live};
 pub use synod_contract::files::REGION;
 use synod_files_server::Files;
 use synod_frontend::http::serve_transfers;
@@ -75,15 +74,8 @@ const PROTOCOL: &str = "s3";
 /// The S3 protocol. It serves the [`Files`] among the extensions of its frontend.
 #[derive(Debug, Default)]
 pub struct S3 {
-    hosts: Hosts,
-}
-
-impl S3 {
-    /// Takes the subdomains of `localhost` and of `domains` for buckets. The node's `own_names` never name a bucket.
-    #[must_use]
-    pub fn new(domains: Vec<Domain>, own_names: &[String]) -> Self {
-        Self { hosts: Hosts::new(domains, own_names) }
-    }
+    /// The host names that it knows.
+    pub hosts: Live<Hosts>,
 }
 
 impl Protocol for S3 {

@@ -22,7 +22,7 @@ use http::{HeaderMap, HeaderValue, Request};
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use synod_access::Access;
+use synod_access::{Access, Live};
 use synod_files_server::Files;
 use synod_frontend::accounting::{HttpThrottle, Object, WAIT_MAX};
 use synod_frontend::grpc::address_of;
@@ -37,7 +37,7 @@ const UNSUPPORTED: &str = "Unsupported";
 pub(crate) struct Service {
     frontend: Frontend,
     files: Files,
-    hosts: Hosts,
+    hosts: Live<Hosts>,
     counters: Arc<ProtocolCounters>,
     /// Begins at a random number, so that the ids of different nodes and runs differ.
     next_request_id: AtomicU64,
@@ -75,7 +75,7 @@ impl Service {
     pub(crate) fn boxed(
         frontend: Frontend,
         files: Files,
-        hosts: Hosts,
+        hosts: Live<Hosts>,
         counters: Arc<ProtocolCounters>,
     ) -> Services {
         let next_request_id = RandomState::new().hash_one(()).into();
@@ -88,7 +88,7 @@ impl Service {
 
     async fn serve(&self, request: Request<Body>) -> http::Response<Body> {
         let (parts, body) = request.into_parts();
-        let addressing = self.hosts.addressing(&parts.headers);
+        let addressing = self.hosts.with(|hosts| hosts.addressing(&parts.headers));
         let path = match &addressing {
             Addressing::Host(bucket) => format!("/{bucket}{}", parts.uri.path()),
             Addressing::Path | Addressing::UnknownHost(_) => parts.uri.path().to_owned(),

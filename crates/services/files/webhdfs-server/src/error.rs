@@ -187,7 +187,7 @@ impl From<Refusal> for Error {
 fn denied(reason: Denied) -> Error {
     match reason {
         Denied::NoUser => Exception::Security.because(
-            "authentication is enabled, and user.name proves nothing: send the token of an access key as delegation=. A client certificate counts only on a node without --webhdfs-without-client-certs",
+            "authentication is enabled, and user.name proves nothing: send the token of an access key as delegation=. A client certificate counts only if the setting without-client-certs does not name webhdfs",
         ),
         Denied::UnknownKey | Denied::WrongSignature => Exception::Security
             .because("the token's access key does not exist, or its secret is wrong: `synod user key create` creates one"),

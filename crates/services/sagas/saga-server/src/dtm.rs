@@ -177,7 +177,7 @@ impl Api {
                 running.entry.whole.received_bytes = body.len() as u64;
                 let now_ms = access.environment().clock.stamp_ms().await;
                 let Parsed { gid, mut request, waits } =
-                    body::parse(operation, &body, &self.sagas.0.options.allowed, now_ms)?;
+                    body::parse(operation, &body, &self.sagas.0.options.allowed.get(), now_ms)?;
                 if let synod_saga_rules::Request::Prepare(it)
                 | synod_saga_rules::Request::Submit(it) = &mut request
                 {

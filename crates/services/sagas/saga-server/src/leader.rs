@@ -31,7 +31,7 @@ pub(crate) async fn lead(shared: &Arc<Shared>, leader: Leader) -> Result<Infalli
     };
     tokio::select! {
         failed = coordinate => failed,
-        failed = expiry::run(&leader, shared.options.keep_finished) => failed,
+        failed = expiry::run(&leader, &shared.options.keep_finished) => failed,
     }
 }
 

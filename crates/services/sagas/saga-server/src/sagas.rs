@@ -8,10 +8,10 @@ use crate::limits::{OPEN_MAX, PAGE_ROWS_MAX, RESTART_DELAY};
 use crate::metrics::Counters;
 use crate::{AllowList, Error};
 use std::fmt;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use synod_access::{Access, AccessControl, GroupFinder};
+use synod_access::{Access, AccessControl, GroupFinder, Live};
 use synod_auth::Need;
 use synod_frontend::{DescriptorLimit, MetricsText};
 use synod_mvcc::{KeyRange, RangeEnd, Reader};
@@ -28,13 +28,13 @@ const RIGHTS_PREFIX: &str = "saga:";
 #[derive(Clone, Debug)]
 pub struct SagasOptions {
     /// The URLs that this node may call. Without any, it begins no transaction and lets none time out.
-    pub allowed: AllowList,
-    /// How it verifies services with `https`.
-    pub tls: Option<ClientTls>,
+    pub allowed: Live<AllowList>,
+    /// How it verifies services with `https`. It is set before the first of them is allowed.
+    pub tls: Arc<OnceLock<ClientTls>>,
     /// The file descriptors that connections to services may use.
     pub descriptors: DescriptorLimit,
     /// How long a finished transaction is kept.
-    pub keep_finished: Duration,
+    pub keep_finished: Live<Duration>,
 }
 
 /// What the leader knows of the open transactions.
@@ -67,7 +67,7 @@ impl fmt::Debug for Sagas {
 
 impl Shared {
     pub(crate) fn is_enabled(&self) -> bool {
-        !self.options.allowed.0.is_empty()
+        self.options.allowed.with(|allowed| !allowed.0.is_empty())
     }
 }
 
@@ -79,7 +79,8 @@ impl Sagas {
     /// Nothing happens to transactions until [`Sagas::run`].
     #[must_use]
     pub fn new(access_control: &AccessControl, options: SagasOptions) -> Self {
-        let connector = Connector { tls: options.tls.clone(), descriptors: options.descriptors };
+        let connector =
+            Connector { tls: Arc::clone(&options.tls), descriptors: options.descriptors };
         Self::with_transport(access_control, options, Arc::new(HttpTransport::new(connector)))
     }
 
@@ -108,7 +109,12 @@ impl Sagas {
     /// Does this node's part until the future is dropped.
     pub async fn run(self) {
         loop {
-            match follow(&self.0).await {
+            let failed = tokio::select! {
+                // The leader begins anew, so that it calls what is allowed now, and nothing else.
+                () = self.0.options.allowed.changed() => continue,
+                failed = follow(&self.0) => failed,
+            };
+            match failed {
                 Err(Error::Internal(error)) => warn!(%error, "sagas are interrupted"),
                 Err(error) => debug!(%error, "sagas are interrupted"),
             }

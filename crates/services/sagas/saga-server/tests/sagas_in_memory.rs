@@ -68,10 +68,10 @@ impl Fixture {
         let cluster = MemoryCluster::start(&[]);
         let (sender, calls) = mpsc::unbounded_channel();
         let options = SagasOptions {
-            allowed: AllowList(vec![SERVICE.parse().unwrap()]),
-            tls: None,
+            allowed: AllowList(vec![SERVICE.parse().unwrap()]).into(),
+            tls: Arc::default(),
             descriptors: DescriptorLimit::NONE,
-            keep_finished: DAY,
+            keep_finished: DAY.into(),
         };
         let mut servers = Vec::new();
         for (member, node) in cluster.members().iter().enumerate() {

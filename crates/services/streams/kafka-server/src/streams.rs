@@ -13,7 +13,9 @@ use crate::wakeups::Wakeups;
 use parking_lot::Mutex;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
-use synod_access::{Access, AccessControl, Context, Failure, GroupFinder, GroupRoute, Refused};
+use synod_access::{
+    Access, AccessControl, Context, Failure, GroupFinder, GroupRoute, Live, Refused,
+};
 use synod_catalog::ServiceGroups;
 use synod_consensus::{GroupId, StoreId};
 use synod_kafka_rules::STREAMS;
@@ -28,8 +30,8 @@ use tokio::time::{Instant, sleep};
 #[derive(Clone)]
 pub struct Streams(pub(crate) Arc<Shared>);
 
-/// The settings of one node that are flags.
-#[derive(Clone, Copy, Debug)]
+/// The operator's settings.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct StreamsOptions {
     /// The partitions of a topic whose creator names no number.
     pub num_partitions: i32,
@@ -47,7 +49,7 @@ impl Default for StreamsOptions {
 }
 
 pub(crate) struct Shared {
-    options: StreamsOptions,
+    options: Live<StreamsOptions>,
     /// The node's own access to group 0.
     pub(crate) meta: Access,
     pub(crate) store: StoreId,
@@ -100,12 +102,12 @@ impl Streams {
     pub fn new(
         access_control: &AccessControl,
         addresses: Vec<Address>,
-        options: StreamsOptions,
+        options: impl Into<Live<StreamsOptions>>,
     ) -> Self {
         let meta = access_control.as_node(Context::new(GroupId::META));
         let budget = meta.environment().memory.budget;
         Self(Arc::new(Shared {
-            options,
+            options: options.into(),
             store: StoreId(meta.identity().member_id),
             producers: crate::producers::Producers::new(meta.environment().clock.now_ms()),
             connections: Mutex::default(),
@@ -135,7 +137,7 @@ impl Streams {
     /// The settings of this node.
     #[must_use]
     pub fn options(&self) -> StreamsOptions {
-        self.0.options
+        self.0.options.get()
     }
 
     /// The groups that run, as far as this node knows.

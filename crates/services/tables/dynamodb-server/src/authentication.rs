@@ -30,7 +30,7 @@ pub(crate) async fn authenticate(
         format!("{PROTOCOL}/{operation}"),
         String::new(),
     );
-    let origin = cors::allowed_origin(&frontend.origins, parts);
+    let origin = frontend.origins.with(|origins| cors::allowed_origin(origins, parts));
     let claim = match origin.and_then(|_| claim_of(parts, control.clients_time())) {
         Ok(Some(claim)) => claim,
         unsigned => {

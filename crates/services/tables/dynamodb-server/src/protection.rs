@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::fmt;
 use std::sync::Arc;
-use synod_access::Feature;
+use synod_access::{Feature, Live};
 use synod_items::{Invalid, ensure};
 use synod_table_rules::{Entry, Table};
 
@@ -23,9 +23,9 @@ const DAY_MS: u64 = 24 * 3_600_000;
 #[derive(Clone)]
 pub struct Protection {
     /// Whether tables accept every setting, as a stand-in for DynamoDB in development.
-    pub is_emulated: bool,
+    pub is_emulated: Live<bool>,
     /// Whether the operator says that the data directories are on encrypted volumes.
-    pub has_encrypted_disks: bool,
+    pub has_encrypted_disks: Live<bool>,
     /// Returns the cluster's scheduled backups, if it has any.
     pub backups: Arc<dyn Fn() -> Option<Backups> + Send + Sync>,
 }
@@ -41,7 +41,11 @@ pub struct Backups {
 
 impl Default for Protection {
     fn default() -> Self {
-        Self { is_emulated: false, has_encrypted_disks: false, backups: Arc::new(|| None) }
+        Self {
+            is_emulated: false.into(),
+            has_encrypted_disks: false.into(),
+            backups: Arc::new(|| None),
+        }
     }
 }
 
@@ -97,7 +101,7 @@ impl EncryptionSpecification {
 
 impl Encryption {
     fn check(&self, protection: &Protection) -> std::result::Result<(), Invalid> {
-        if protection.is_emulated {
+        if protection.is_emulated.get() {
             return Ok(());
         }
         ensure!(
@@ -105,7 +109,7 @@ impl Encryption {
             "SSESpecification cannot have a KMSMasterKeyId, because Synod does not use Amazon's KMS: omit the key"
         );
         ensure!(
-            protection.has_encrypted_disks,
+            protection.has_encrypted_disks.get(),
             "SSESpecification cannot be enabled, because Synod does not encrypt tables itself: put the data directories on \
              encrypted volumes, and start the members with --dynamodb-encrypted-disks"
         );
@@ -117,7 +121,7 @@ impl Encryption {
         if self.check(protection).is_err() {
             return Value::Null;
         }
-        let kind = self.kind.as_deref().or(protection.is_emulated.then_some("KMS"));
+        let kind = self.kind.as_deref().or(protection.is_emulated.get().then_some("KMS"));
         without_nulls(json!({ "Status": "ENABLED", "SSEType": kind, "KMSMasterKeyArn": self.key }))
     }
 }
@@ -138,7 +142,7 @@ struct RecoverySpecification {
 
 /// The cluster's backups, or those that it pretends to have.
 fn backups(call: &Call<'_>) -> Option<Backups> {
-    if !call.protection.is_emulated {
+    if !call.protection.is_emulated.get() {
         return (call.protection.backups)();
     }
     let now_ms = call.tables.as_node().cluster.now_ms();

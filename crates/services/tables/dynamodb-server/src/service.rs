@@ -167,7 +167,7 @@ pub fn http_service(
 impl Service {
     async fn serve(&self, request: Request<Body>) -> Response<Body> {
         let (parts, body) = request.into_parts();
-        let origin = cors::allowed_origin(&self.frontend.origins, &parts);
+        let origin = self.frontend.origins.with(|origins| cors::allowed_origin(origins, &parts));
         let mut response = match (&parts.method, &origin) {
             (&Method::OPTIONS, Ok(Some(_))) => self.response(StatusCode::OK, Vec::new()),
             (&Method::OPTIONS, Err(refusal)) => {

@@ -27,7 +27,7 @@ pub(crate) fn report_stall(node: &Node, table: &str, error: &Error) {
 
 /// Reports a table that has much more in one group than in its others.
 pub(crate) fn report_if_skewed(node: &Node, table: &Table, survey: &Survey) {
-    if !is_skewed(table, survey, node.shared.group_bytes) {
+    if !is_skewed(table, survey, node.shared.group_bytes.get()) {
         return;
     }
     let largest_mib = survey.largest_part(table) >> 20;

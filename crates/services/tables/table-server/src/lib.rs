@@ -44,7 +44,7 @@ use bytes::Bytes;
 use node::Node;
 use rights::{check_deletable, needs_to_manage, refusal};
 use std::sync::Arc;
-use synod_access::{Access, AccessControl, Peers};
+use synod_access::{Access, AccessControl, Live, Peers};
 use synod_auth::{Need, TableUse};
 use synod_consensus::GroupId;
 use synod_items::ensure;
@@ -65,8 +65,12 @@ impl std::fmt::Debug for Tables {
 impl Tables {
     /// A table is spread over more groups once it has more than `group_bytes` in each. Call [`Tables::run_tasks`].
     #[must_use]
-    pub fn new(access_control: &AccessControl, peers: Arc<dyn Peers>, group_bytes: u64) -> Self {
-        Self { node: Node::new(access_control, peers, group_bytes) }
+    pub fn new(
+        access_control: &AccessControl,
+        peers: Arc<dyn Peers>,
+        group_bytes: impl Into<Live<u64>>,
+    ) -> Self {
+        Self { node: Node::new(access_control, peers, group_bytes.into()) }
     }
 
     /// Answers the other nodes, and runs the background work of the groups that this node leads, until it is dropped. It sets no
@@ -148,7 +152,7 @@ impl Tables {
     async fn group_for_new_table(&self, session: Session<'_>) -> Result<GroupId> {
         self.node.create_groups(0).await?;
         let available = self.node.available_groups().await?;
-        session.group_for_new_table(&available, self.node.shared.group_bytes).await
+        session.group_for_new_table(&available, self.node.shared.group_bytes.get()).await
     }
 
     /// Changes a table or its settings, and returns the result. `change` runs again after a conflict.

@@ -12,8 +12,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 use synod_access::{
-    Access, AccessControl, Calls, Context, Environment, Failure, GroupFinder, HistoryReader, Peers,
-    Refused,
+    Access, AccessControl, Calls, Context, Environment, Failure, GroupFinder, HistoryReader, Live,
+    Peers, Refused,
 };
 use synod_catalog::ServiceGroups;
 use synod_consensus::GroupId;
@@ -43,7 +43,7 @@ pub(crate) struct Shared {
     pub(crate) meta: Access,
     pub(crate) finder: GroupFinder,
     /// The size in each group from which on a table is spread over more.
-    pub(crate) group_bytes: u64,
+    pub(crate) group_bytes: Live<u64>,
     pub(crate) queues: Queues,
     pub(crate) holds: Arc<Holds>,
     pub(crate) counters: Counters,
@@ -80,7 +80,7 @@ impl Node {
     pub(crate) fn new(
         access_control: &AccessControl,
         peers: Arc<dyn Peers>,
-        group_bytes: u64,
+        group_bytes: Live<u64>,
     ) -> Self {
         let meta = access_control.as_node(Context::new(GroupId::META));
         let holds = Arc::new(Holds::default());

@@ -202,7 +202,7 @@ fn survey_interval(is_complete: bool, took: Duration) -> Duration {
 async fn survey_and_repair(node: &Node, survey: &mut Survey) -> Result<bool> {
     let session = Session::of_node(node);
     // Members may have joined, the data may have grown, or a recovery may have dropped groups.
-    let needed = survey.groups_needed(node.shared.group_bytes);
+    let needed = survey.groups_needed(node.shared.group_bytes.get());
     node.create_groups(needed).await?;
     // The repair needs the entries from before the survey.
     let entries = session.entries()?;
@@ -224,7 +224,7 @@ async fn survey_and_repair(node: &Node, survey: &mut Survey) -> Result<bool> {
 
 /// Begins the moves that are due. After a failure, the next round tries again. Returns whether no table needs one.
 async fn begin_moves(node: &Node, survey: &Survey) -> bool {
-    let split = survey.split(Session::of_node(node), node.shared.group_bytes).await;
+    let split = survey.split(Session::of_node(node), node.shared.group_bytes.get()).await;
     let (begun, is_settled) = split.unwrap_or_default();
     for table in begun {
         let moving = table.moving.expect("a table that begins a move has one");

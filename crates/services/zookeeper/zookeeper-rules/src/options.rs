@@ -7,7 +7,7 @@ use std::time::Duration;
 pub const REQUEST_BYTES_ALLOWED_MAX: usize = (2 << 20) - (64 << 10);
 
 /// What the operator decides. The defaults are ZooKeeper's.
-#[derive(Clone, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Options {
     /// The shortest session timeout that a client gets.
     pub timeout_min: Duration,

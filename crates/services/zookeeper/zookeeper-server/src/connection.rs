@@ -70,13 +70,15 @@ pub(crate) async fn serve(
     let drawn = ((i64::from_be_bytes(drawn.0) & i64::MAX).max(1), drawn.1);
     let credentials = Credentials { token: None, certificate: peer.certified_name.as_ref() };
     let access = node.access_control.admit(node.context.clone(), credentials);
-    let bytes_max = node.options.request_bytes_max;
+    let options_changed = node.options.changed();
+    let options = Arc::new(node.options.get());
+    let bytes_max = options.request_bytes_max;
     let meter = node.counters.connect(peer.address.ip());
     let (line, outgoing) = Line::new(access, &peer, bytes_max, meter);
     let peer = peer.address;
     let id = node.hub().connect(line.clone(), peer);
     node.connected.notify_one();
-    let conversation = Conversation::new(id, Arc::clone(&node.options), identities, drawn);
+    let conversation = Conversation::new(id, options, identities, drawn);
 
     let (sender, frames) = mpsc::unbounded_channel();
     let closing = shared.closing.clone().signal();
@@ -90,6 +92,7 @@ pub(crate) async fn serve(
             () = queue.release_in_turn(waiting) => return,
             () = read_frames(&mut input, first, (&queue, &space), &memory, (&of_reader, peer, bytes_max)) => return,
             () = closing => {}
+            () = options_changed => {}
         }
         // The conversation ends with its queue.
         drop(queue);

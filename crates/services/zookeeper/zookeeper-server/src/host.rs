@@ -44,7 +44,7 @@ pub(crate) async fn ask(
         Err(_) => return Ok(None),
     };
     let Some(host) = &host(node, counts).await else { return Ok(None) };
-    let (hub, options, process) = (&node.hub, &*node.options, &shared.process);
+    let (hub, options, process) = (&node.hub, &node.options.get(), &shared.process);
     match answer(&Server { hub, reader, options, process, host }).map_err(unreadable)? {
         Reply::Done(text) => Ok(Some(text)),
         Reply::Refused(text) => {

@@ -4,7 +4,7 @@ use crate::line::Line;
 use crate::meter::Counters;
 use parking_lot::{Mutex, MutexGuard};
 use std::time::Duration;
-use synod_access::{Access, AccessControl, Context, Failure, Refused, Unknown};
+use synod_access::{Access, AccessControl, Context, Failure, Live, Refused, Unknown};
 use synod_consensus::Instant;
 use synod_frontend::Metrics;
 use synod_mvcc::{ReadError, Reader};
@@ -22,7 +22,7 @@ pub(crate) struct Node {
     pub(crate) context: Context,
     /// The cluster as this node itself may use it.
     pub(crate) access: Access,
-    pub(crate) options: std::sync::Arc<Options>,
+    pub(crate) options: Live<Options>,
     /// Tells that a session should be renewed soon.
     pub(crate) waiting_pings: Notify,
     /// Tells that a session should be renewed at once.
@@ -40,7 +40,7 @@ impl Node {
     pub(crate) fn new(
         access_control: AccessControl,
         context: Context,
-        options: Options,
+        options: Live<Options>,
         metrics: &Metrics,
     ) -> Self {
         let started = tokio::time::Instant::now();
@@ -48,7 +48,7 @@ impl Node {
             access: access_control.as_node(context.clone()),
             access_control,
             context,
-            options: options.into(),
+            options,
             waiting_pings: Notify::new(),
             waiting_requests: Notify::new(),
             connected: Notify::new(),
@@ -76,7 +76,7 @@ impl Node {
             *term = (leadership.term, now);
         }
         drop(term);
-        self.hub().observe_leader(leadership.leader.is_some(), now, &self.options)
+        self.hub().observe_leader(leadership.leader.is_some(), now, &self.options.get())
     }
 
     pub(crate) fn term_uptime(&self) -> Duration {

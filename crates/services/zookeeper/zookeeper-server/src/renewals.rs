@@ -24,7 +24,7 @@ pub(crate) async fn close_overdue(node: Arc<Node>) -> Result<(), Failure> {
         {
             let (mut hub, now) = (node.hub(), node.now());
             hub.close_overdue(now);
-            hub.close_leaderless(now, &node.options);
+            hub.close_leaderless(now, &node.options.get());
             let newest = node.access.accounts_version();
             if std::mem::replace(&mut accounts_version, newest) != newest {
                 hub.outlets().for_each(Line::close_if_outdated);

@@ -9,7 +9,7 @@ use crate::{admin, connection, words};
 use std::io;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use synod_access::{AccessControl, Context, Failure};
+use synod_access::{AccessControl, Context, Failure, Live};
 use synod_frontend::{Accepted, ClientPort, Frontend, Metrics, Opened, Protocol, ShutdownSignal};
 use synod_zookeeper_rules::Options;
 use synod_zookeeper_rules::monitor::Process;
@@ -27,8 +27,8 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 /// ZooKeeper's protocol on a node. All its ports share their sessions, watches and counters.
 #[derive(Clone, Debug)]
 pub struct Zookeeper {
-    /// What the operator decided.
-    pub options: Options,
+    /// What the operator decides. A change ends all connections, and their clients resume their sessions.
+    pub options: Live<Options>,
     /// The directory of the node's data, for monitors.
     pub data_directory: String,
 }
@@ -36,7 +36,7 @@ pub struct Zookeeper {
 impl Default for Zookeeper {
     /// With ZooKeeper's options.
     fn default() -> Self {
-        Self { options: Options::default(), data_directory: ".".to_owned() }
+        Self { options: Live::default(), data_directory: ".".to_owned() }
     }
 }
 
@@ -45,7 +45,7 @@ impl Default for Zookeeper {
 #[derive(Debug)]
 pub struct OpenPorts {
     shared: Arc<Shared>,
-    options: Options,
+    options: Live<Options>,
     ports: JoinSet<()>,
     closer: watch::Sender<bool>,
 }

@@ -14,7 +14,7 @@ const _: () = assert!(ENTRY_MAX * synod_znodes::path::BYTES_MAX < 2 << 20);
 pub(crate) async fn sweep(node: Arc<Node>) -> Result<(), Failure> {
     let mut sweeper = Sweeper::default();
     loop {
-        tokio::time::sleep(node.options.sweep_interval).await;
+        tokio::time::sleep(node.options.get().sweep_interval).await;
         if node.access.leadership().leader != Some(node.access.identity().member_id) {
             // The next leader begins anew.
             sweeper = Sweeper::default();

@@ -6,6 +6,7 @@ use super::measurements::{
     Certificate, Conflicts, DiskTrend, History, LaggingClient, LargeReads, Link, LockQueue,
     Measurements, Samples, Subject,
 };
+use super::notifications::AlertOptions;
 use super::pauses::PauseProbe;
 use super::reports::FlagValue;
 use crate::limits::{
@@ -18,7 +19,7 @@ use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
-use synod_access::{Access, GroupContent, KnownGroup, LinkMetrics, NodeMetrics};
+use synod_access::{Access, GroupContent, KnownGroup, LinkMetrics, Live, NodeMetrics};
 use synod_api::synod::cluster::v1::Port;
 use synod_consensus::GroupId;
 use synod_frontend::usage::{self, KEY_BYTES_MAX, Lag, Unit, Usage};
@@ -40,8 +41,10 @@ pub struct NodeFacts {
     /// Each port with a certificate, and when the one in use expires, in seconds since 1970.
     pub certificates: Box<dyn Fn() -> Vec<(&'static str, i64)> + Send + Sync>,
     /// Names and values for a bug report, so without secrets.
-    pub settings: Vec<(&'static str, String)>,
-    /// What it runs with, for each flag that is also a setting of the cluster.
+    pub settings: Live<Vec<(&'static str, String)>>,
+    /// What it checks by itself, and where it reports.
+    pub alerts: Live<AlertOptions>,
+    /// Its value for each flag that is also a setting of the cluster.
     pub flags: Vec<FlagValue>,
     /// Its ports for the protocols other than etcd's.
     pub ports: Vec<Port>,

@@ -167,7 +167,7 @@ impl Monitor {
             () = respond => {}
             () = self.0.meter.record() => {}
             () = self.0.record_growth() => {}
-            () = self.0.probes.run(&self.0.node, &*self.0.peers) => {}
+            () = self.0.probes.run(&self.0.node, &*self.0.peers, &self.0.meter.facts.alerts) => {}
             () = self.watch() => {}
         }
     }

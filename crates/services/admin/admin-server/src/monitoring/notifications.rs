@@ -6,11 +6,10 @@
 
 use super::outside;
 use crate::limits::{NOTIFICATION_PAUSE, NOTIFICATIONS_WAITING_MAX};
-use crate::settings::{ALERT_WEBHOOK, local_settings};
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::VecDeque;
 use std::time::Duration;
-use synod_access::{Access, FindingKind, MemberProblem};
+use synod_access::{Access, FindingKind, Live, MemberProblem};
 use synod_api::synod::monitoring::v1::PastFinding;
 use synod_backoff::Backoff;
 use synod_service::diagnosis::roughly;
@@ -26,6 +25,27 @@ const REJECTIONS_MAX: u32 = 3;
 
 /// The longest line of a notification, in characters. Slack splits a message of more than 4,000.
 const LINE_CHARACTERS_MAX: usize = 500;
+
+/// The operator's settings for alerts.
+#[derive(Clone, PartialEq, Eq)]
+pub struct AlertOptions {
+    /// The URL that gets each lasting finding and its end. It is a secret.
+    pub webhook: Option<String>,
+    /// The URL that is called while there is a majority. It is a secret.
+    pub heartbeat_url: Option<String>,
+    /// How long a finding must last before it is announced.
+    pub delay: Duration,
+    /// Whether members try each other's ports for clients.
+    pub probes_ports: bool,
+    /// The name of the cluster in notifications, instead of its id.
+    pub service_name: Option<String>,
+}
+
+impl std::fmt::Debug for AlertOptions {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("AlertOptions").finish_non_exhaustive()
+    }
+}
 
 /// The texts that wait for the webhook, the oldest first.
 #[derive(Debug, Default)]
@@ -45,11 +65,11 @@ impl Notifications {
     }
 
     /// Never returns.
-    pub(super) async fn deliver(&self, node: &Access) {
+    pub(super) async fn deliver(&self, node: &Access, options: &Live<AlertOptions>) {
         loop {
             let next = self.waiting().pop_front();
             match next {
-                Some(text) => send(node, &text).await,
+                Some(text) => send(node, options, &text).await,
                 None => self.added.notified().await,
             }
         }
@@ -61,13 +81,12 @@ impl Notifications {
 }
 
 /// Tries until the webhook takes the text, or is removed.
-async fn send(node: &Access, text: &str) {
+async fn send(node: &Access, options: &Live<AlertOptions>, text: &str) {
     let problems = &node.environment().problems;
     let document = serde_json::json!({ "text": text }).to_string();
     for failures in 1.. {
-        let settings = local_settings(node).unwrap_or_default();
-        let Some(url) = settings.get(ALERT_WEBHOOK) else { break };
-        let called = outside::call(url, Some(document.clone())).await;
+        let Some(url) = options.get().webhook else { break };
+        let called = outside::call(&url, Some(document.clone())).await;
         let Err(outside::Undelivered { cause, is_about_document }) = called else { break };
         problems.raise(MemberProblem {
             kind: WEBHOOK_FAILING,

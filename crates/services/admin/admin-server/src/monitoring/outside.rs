@@ -20,7 +20,11 @@ pub(super) struct Undelivered {
     pub(super) is_about_document: bool,
 }
 
-pub(crate) fn parse_outside_url(text: &str) -> Result<Uri, String> {
+/// Reads a URL for alerts.
+///
+/// # Errors
+/// It cannot be called. The text does not quote it.
+pub fn parse_outside_url(text: &str) -> Result<Uri, String> {
     let is_usable = |url: &Uri| {
         let authority = url.authority().map_or("", |it| it.as_str());
         let has_valid_port = url.port_u16().is_some() || url.host() == Some(authority);

@@ -1,16 +1,16 @@
 //! Tries what clients and other members do: connects to the advertised ports of each member, and exchanges large packets with it.
 
+use super::AlertOptions;
 use super::reports::{Asking, Echo, PortProbe, ask};
 use crate::limits::{
     LARGE_PROBE_BYTES, PROBE_FAILURES_MIN, PROBE_INTERVAL, PROBE_RETRIES_MAX, PROBE_RETRY_DELAY,
     PROBE_TIMEOUT,
 };
-use crate::settings::{PROBE_PORTS, local_settings};
 use futures::future::join_all;
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use synod_access::{Access, Calls, Member, Peers, Service};
+use synod_access::{Access, Calls, Live, Member, Peers, Service};
 use synod_consensus::StoreId;
 use synod_frontend::GRPC_PROTOCOL;
 use synod_tls::{dial, host_of};
@@ -29,12 +29,12 @@ pub(super) struct Probes(Mutex<BTreeMap<(u64, Target), u32>>);
 
 impl Probes {
     /// Never returns.
-    pub(super) async fn run(&self, node: &Access, peers: &dyn Peers) {
+    pub(super) async fn run(&self, node: &Access, peers: &dyn Peers, options: &Live<AlertOptions>) {
         loop {
             let is_in_doubt =
                 self.failures().values().any(|it| (1..PROBE_RETRIES_MAX).contains(it));
             sleep(if is_in_doubt { PROBE_RETRY_DELAY } else { PROBE_INTERVAL }).await;
-            self.note(try_all(node, peers).await);
+            self.note(try_all(node, peers, options.get().probes_ports).await);
         }
     }
 
@@ -70,11 +70,14 @@ impl Probes {
     }
 }
 
-async fn try_all(node: &Access, peers: &dyn Peers) -> Vec<((u64, Target), bool)> {
+async fn try_all(
+    node: &Access,
+    peers: &dyn Peers,
+    tries_ports: bool,
+) -> Vec<((u64, Target), bool)> {
     let (own, others): (Vec<_>, Vec<_>) =
         node.members().into_iter().partition(|member| member.id == peers.store().0);
     let own_host = own.first().map(peer_host).unwrap_or_default();
-    let tries_ports = local_settings(node).is_ok_and(|it| it.get(PROBE_PORTS) != Some("false"));
     // Nothing lies between two nodes at one address.
     let distant = others.iter().filter(|it| !it.name.is_empty() && peer_host(it) != own_host);
     let results = join_all(distant.map(|member| try_member(peers, member, tries_ports))).await;

@@ -89,7 +89,7 @@ pub(super) struct ReserveReport {
     pub(super) refused: String,
 }
 
-/// What a node runs with, for a flag that is also a setting of the cluster.
+/// The value that a node has for a flag while the cluster has no setting of that name.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct FlagValue {
     /// Without dashes.
@@ -101,6 +101,11 @@ pub struct FlagValue {
     /// Whether the node's command line or configuration file has it.
     #[prost(bool, tag = 3)]
     pub is_own: bool,
+}
+
+impl FlagValue {
+    /// Stands for the value of a secret.
+    pub const SECRET: &str = "(secret)";
 }
 
 /// The result of connecting to a port of another member.

@@ -32,7 +32,7 @@ pub(super) async fn create(
     mut requests: Streaming<CreateRequest>,
 ) -> Result<Response<Responses<CreateResponse>>, Status> {
     call.require_root().await?;
-    let time_limit = call.limits.snapshot_stall_timeout;
+    let time_limit = call.limits().snapshot_stall_timeout;
     let first = next(&mut requests, time_limit).await?.and_then(|request| request.kind);
     let Some(Kind::Options(options)) = first else { return Err(unexpected()) };
     let permit = call.begin_snapshot()?;

@@ -50,7 +50,7 @@ struct Upload<'a> {
 impl Upload<'_> {
     /// The next request, as long as the caller is an administrator.
     async fn next(&mut self) -> Result<Option<Request>, Status> {
-        let limit = self.call.limits.snapshot_stall_timeout;
+        let limit = self.call.limits().snapshot_stall_timeout;
         let next = timeout(limit, self.requests.message())
             .await
             .map_err(|_| snapshot_stalled(limit))??;

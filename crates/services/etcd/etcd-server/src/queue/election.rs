@@ -32,7 +32,7 @@ impl pb::election_server::Election for Election {
         request: Request<pb::CampaignRequest>,
     ) -> Result<Response<pb::CampaignResponse>, Status> {
         let (locks, request) = self.0.admit(request)?;
-        validate::size(&request, &locks.base.limits)?;
+        validate::size(&request, &locks.base.limits())?;
         run_campaign(&locks, request).await.map(Response::new).map_err(as_etcd_lock_error)
     }
 
@@ -41,7 +41,7 @@ impl pb::election_server::Election for Election {
         request: Request<pb::ProclaimRequest>,
     ) -> Result<Response<pb::ProclaimResponse>, Status> {
         let (locks, request) = self.0.admit(request)?;
-        validate::size(&request, &locks.base.limits)?;
+        validate::size(&request, &locks.base.limits())?;
         let leader = request.leader.ok_or_else(no_leader_key)?;
         let written =
             write_value(&locks, leader, request.value).await.map_err(as_etcd_lock_error)?;

@@ -21,7 +21,7 @@ impl pb::lock_server::Lock for Lock {
         request: Request<pb::LockRequest>,
     ) -> Result<Response<pb::LockResponse>, Status> {
         let (locks, request) = self.0.admit(request)?;
-        validate::size(&request, &locks.base.limits)?;
+        validate::size(&request, &locks.base.limits())?;
         acquire(&locks, request).await.map(Response::new).map_err(as_etcd_lock_error)
     }
 

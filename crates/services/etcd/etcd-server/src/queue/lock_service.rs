@@ -202,7 +202,7 @@ impl LockService {
             if availability.is_faulty() || self.base.leadership().leader.is_none() {
                 return;
             }
-            sleep(self.base.limits.leaderless_grace).await;
+            sleep(self.base.limits().leaderless_grace).await;
         }
     }
 
@@ -226,7 +226,7 @@ impl LockService {
         cache: &QueueCache,
         waiter: &mut Waiter,
     ) -> Result<ClaimStatus, Status> {
-        let ends = Instant::now() + CHECK_RETRY_TIMEOUT.max(self.base.limits.leaderless_grace);
+        let ends = Instant::now() + CHECK_RETRY_TIMEOUT.max(self.base.limits().leaderless_grace);
         loop {
             match self.check_linearizable(cache, waiter).await {
                 Err(status) if is_transient(&status) && Instant::now() < ends => {

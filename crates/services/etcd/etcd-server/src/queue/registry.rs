@@ -100,7 +100,7 @@ impl WaiterRegistry {
         cache: QueueCache,
     ) -> Result<RegisteredWaiter, Status> {
         let mut queues = self.queues.lock();
-        if queues.waiters >= self.base.limits.lock_waiters_max {
+        if queues.waiters >= self.base.limits().lock_waiters_max {
             return Err(Error::TooManyRequests.into());
         }
         if !queues.is_followed {

@@ -88,6 +88,6 @@ async fn delete(base: Call, command: Command) -> bool {
             }
         }
     };
-    let limit = WITHDRAW_TIMEOUT.max(base.limits.leaderless_grace);
+    let limit = WITHDRAW_TIMEOUT.max(base.limits().leaderless_grace);
     timeout(limit, attempts).await.unwrap_or(false)
 }

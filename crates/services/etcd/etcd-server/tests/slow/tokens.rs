@@ -25,7 +25,7 @@ async fn start(method: &str, public: &str, private: Option<&str>) -> Server {
     let private = private.map(read);
     let key = JwtKey::new(method, Some(&read(public)), private.as_deref()).unwrap();
     let tokens = TokenKind::Jwt(Arc::new(key), Duration::from_secs(300));
-    let options = LoginOptions { tokens, hash_cost: HashCost { bcrypt: 4 } };
+    let options = LoginOptions { tokens, hash_cost: HashCost { bcrypt: 4 }.into() };
     Server::start_for(Limits::default(), options).await
 }
 

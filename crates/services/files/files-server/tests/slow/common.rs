@@ -79,8 +79,8 @@ impl Cluster {
         let options = FilesOptions {
             cluster: node.handle().cluster().0,
             reserve_bytes: Some(reserve_bytes),
-            keep_deleted: Duration::ZERO,
-            retention_max: Duration::MAX,
+            keep_deleted: Duration::ZERO.into(),
+            retention_max: Duration::MAX.into(),
             stream_piece_bytes: synod_files_server::limits::PART_BYTES_MIN,
             ..FilesOptions::new(directory)
         };

@@ -10,7 +10,7 @@ use synod_auth::{Caller, Change, Grant, Permission, ROOT, Resource, new_access_k
 use synod_files_server::{FilesOptions, FilesService};
 use synod_frontend::{ClientPort, Dialect, Frontend, Pages, Protocol};
 use synod_node::{Node, NodeConfig};
-use synod_s3_server::S3;
+use synod_s3_server::{Hosts, S3};
 use tempfile::TempDir;
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::watch;
@@ -154,7 +154,8 @@ async fn serve(frontend: Frontend) -> Addresses {
         webhdfs: webhdfs.address().unwrap(),
         metrics: metrics.address().unwrap(),
     };
-    let protocol = S3::new(vec!["s3.test".parse().unwrap()], &["bucket.node.test".to_owned()]);
+    let hosts = Hosts::new(vec!["s3.test".parse().unwrap()], &["bucket.node.test".to_owned()]);
+    let protocol = S3 { hosts: hosts.into() };
     tokio::spawn(protocol.open(vec![s3])(frontend.clone()));
     tokio::spawn(synod_webhdfs_server::WebHdfs.open(vec![webhdfs])(frontend.clone()));
     let status_of = |failure: Failure| tonic::Status::internal(failure.to_string());

@@ -9,6 +9,7 @@ use hyper_util::rt::TokioIo;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
+use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
 use std::time::Duration;
 use synod_frontend::DescriptorLimit;
@@ -21,7 +22,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(8);
 
 #[derive(Clone)]
 pub(crate) struct Connector {
-    pub(crate) tls: Option<ClientTls>,
+    pub(crate) tls: Arc<OnceLock<ClientTls>>,
     /// Services share the file descriptors of clients, so that the node keeps its own.
     pub(crate) descriptors: DescriptorLimit,
 }
@@ -60,7 +61,7 @@ impl Connector {
             ));
         }
         socket.set_nodelay(true)?;
-        match (is_encrypted(uri), &self.tls) {
+        match (is_encrypted(uri), self.tls.get()) {
             (false, _) => Ok(Stream::from(socket)),
             (true, Some(tls)) => {
                 let secured = tls.connect(address, socket).await;

@@ -164,7 +164,11 @@ impl<'a> Coordinator<'a> {
     }
 
     fn start_task(&mut self, gid: &str, transaction: &Transaction, due: &Due<'_>) {
-        let work = DueTask::new(gid, transaction, due, &self.shared.options.allowed);
+        let work = self
+            .shared
+            .options
+            .allowed
+            .with(|allowed| DueTask::new(gid, transaction, due, allowed));
         let shared = Arc::clone(self.shared);
         let access = self.access.clone();
         let gid = Box::<str>::from(gid);

@@ -4,20 +4,21 @@ use crate::Error;
 use crate::limits::{BATCH_MAX, EXPIRY_INTERVAL_MAX, EXPIRY_INTERVAL_MIN};
 use std::convert::Infallible;
 use std::time::Duration;
+use synod_access::Live;
 use synod_saga_rules::store::Expiry;
 use synod_service::Leader;
 
 /// Deletes each transaction once it has been finished for `keep`. It deletes nothing while the time is in doubt.
-pub(super) async fn run(leader: &Leader, keep: Duration) -> Result<Infallible, Error> {
-    let keep_ms = u64::try_from(keep.as_millis()).unwrap_or(u64::MAX);
-    let interval = keep.clamp(EXPIRY_INTERVAL_MIN, EXPIRY_INTERVAL_MAX);
+pub(super) async fn run(leader: &Leader, keep: &Live<Duration>) -> Result<Infallible, Error> {
     let clock = &leader.access().environment().clock;
     loop {
         clock.confirmation().await;
+        let keep = keep.get();
+        let keep_ms = u64::try_from(keep.as_millis()).unwrap_or(u64::MAX);
         if let Some(time) = clock.confirmed() {
             delete_ended_before(leader, time.cutoff_ms(keep_ms).try_into().unwrap_or(0)).await?;
         }
-        clock.sleep(interval).await;
+        clock.sleep(keep.clamp(EXPIRY_INTERVAL_MIN, EXPIRY_INTERVAL_MAX)).await;
     }
 }
 

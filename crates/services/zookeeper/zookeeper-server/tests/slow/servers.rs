@@ -39,7 +39,7 @@ impl Server {
             let first = TcpListener::bind("127.0.0.1:0").await.unwrap();
             let second = TcpListener::bind("127.0.0.1:0").await.unwrap();
             let [address, second_address] = [&first, &second].map(|it| it.local_addr().unwrap());
-            let zookeeper = Zookeeper { options, ..Zookeeper::default() };
+            let zookeeper = Zookeeper { options: options.into(), ..Zookeeper::default() };
             let backend = MemoryBackend::start();
             backend.upgrade_cluster(&MemoryBackend::CONTEXT).await.unwrap();
             let (log, audit) = Audit::channel();

@@ -1,6 +1,7 @@
 //! Members that run with different values of a flag that should be the same.
 
 use super::super::observation::Observation;
+use super::super::reports::FlagValue;
 use std::collections::{BTreeMap, BTreeSet};
 use synod_access::FindingKind;
 use synod_service::{Finding, list};
@@ -28,7 +29,7 @@ pub(super) fn differences(cluster: &Observation) -> Vec<Finding> {
             overridden.extend(flag.is_own.then_some(flag.name.as_str()));
         }
     }
-    // Without an own flag, a member only waits for its restart, and says so itself.
+    flags.retain(|_, values| !values.contains_key(FlagValue::SECRET));
     flags.retain(|name, values| {
         overridden.contains(name) && cluster.settings.get(name).is_none() && differ(name, values)
     });
@@ -63,7 +64,6 @@ fn finding(name: &str, values: Values<'_>) -> Finding {
 
 #[cfg(test)]
 mod tests {
-    use super::super::super::reports::FlagValue;
     use super::super::tests::healthy;
     use super::*;
 

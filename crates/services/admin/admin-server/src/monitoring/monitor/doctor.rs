@@ -160,7 +160,7 @@ impl Shared {
             value: value.clone(),
         };
         let live = limit_settings(&self.node.environment().data_limits);
-        let settings = self.meter.facts.settings.iter().chain(&live).map(setting).collect();
+        let settings = self.meter.facts.settings.get().iter().chain(&live).map(setting).collect();
         pb::MemberDescription { name: String::new(), metrics, settings }
     }
 }

@@ -11,17 +11,17 @@ use super::super::sight::Sight;
 use super::super::tracker::Tracker;
 use super::{Asking, Health, Monitor, Outcome};
 use crate::limits::{
-    ALERT_AFTER_SECONDS_DEFAULT, DIAGNOSIS_SECONDS_DEFAULT, DOCTOR_REPORT_TIMEOUT,
-    HEARTBEAT_INTERVAL, SAMPLE_INTERVAL, WATCH_INTERVAL,
+    DIAGNOSIS_SECONDS_DEFAULT, DOCTOR_REPORT_TIMEOUT, HEARTBEAT_INTERVAL, SAMPLE_INTERVAL,
+    WATCH_INTERVAL,
 };
-use crate::settings::{ALERT_AFTER_SECONDS, ALERT_WEBHOOK, HEARTBEAT_URL, local_settings};
+use crate::monitoring::AlertOptions;
 use crate::time::now_milliseconds;
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use synod_access::{Failure, FindingKind, MemberProblem};
 use synod_api::synod::monitoring::v1 as pb;
-use synod_catalog::{Inherited, Settings};
+use synod_catalog::Inherited;
 use synod_consensus::GroupId;
 use synod_service::Finding;
 use tokio::sync::Notify;
@@ -61,7 +61,7 @@ impl Monitor {
             self.stand_by(),
             self.send_heartbeats(),
             self.save_history(),
-            self.0.watch.notifications.deliver(&self.0.node),
+            self.0.watch.notifications.deliver(&self.0.node, &self.0.meter.facts.alerts),
         );
     }
 
@@ -86,25 +86,18 @@ impl Monitor {
     }
 
     /// Without the outside addresses while a restored cluster has not been confirmed as the live one.
-    fn settings(&self) -> Settings {
+    fn settings(&self) -> AlertOptions {
         let meta = self.0.node.in_group(GroupId::META).reader_now();
         let waits = meta.is_ok_and(|meta| Inherited::OutsideAddresses.waits(&meta) != Ok(false));
-        let mut settings = local_settings(&self.0.node).unwrap_or_default();
-        settings.0.retain(|name, _| !(waits && [ALERT_WEBHOOK, HEARTBEAT_URL].contains(&&**name)));
-        settings
-    }
-
-    /// How long a finding must last before it is announced.
-    fn alert_delay(&self) -> Duration {
-        let seconds = self.settings().get(ALERT_AFTER_SECONDS).and_then(|it| it.parse().ok());
-        Duration::from_secs(seconds.unwrap_or(ALERT_AFTER_SECONDS_DEFAULT))
+        let options = self.0.meter.facts.alerts.get();
+        if waits { AlertOptions { webhook: None, heartbeat_url: None, ..options } } else { options }
     }
 
     /// Keeps copies of the other members' open findings. Those of a member that stays silent go to the watcher.
     async fn stand_by(&self) {
         let mut silent_since = BTreeMap::new();
         loop {
-            let delay = self.alert_delay();
+            let delay = self.settings().delay;
             sleep(WATCH_INTERVAL.min(delay / 2)).await;
             let mut reported = self.ask_for_open_findings().await;
             let mut copies = self.0.watch.history().open_elsewhere.clone();
@@ -146,13 +139,13 @@ impl Monitor {
 
     async fn watch_health(&self) {
         let mut tracker = Tracker::new(false);
-        let mut webhook = self.settings().get(ALERT_WEBHOOK).map(str::to_owned);
+        let mut webhook = self.settings().webhook;
         loop {
-            let lasting = self.alert_delay();
+            let lasting = self.settings().delay;
             sleep(WATCH_INTERVAL.min(lasting / 2)).await;
             tracker.resume(&self.0.watch.history().findings);
             let is_watcher = self.is_watcher();
-            let newest = self.settings().get(ALERT_WEBHOOK).map(str::to_owned);
+            let newest = self.settings().webhook;
             if std::mem::replace(&mut webhook, newest) != webhook && is_watcher {
                 self.greet();
             }
@@ -230,13 +223,13 @@ impl Monitor {
 
     fn notify(&self, text: impl FnOnce(&str) -> String) {
         let settings = self.settings();
-        if settings.get(ALERT_WEBHOOK).is_none() {
+        if settings.webhook.is_none() {
             return;
         }
         let identity = self.0.node.identity();
         let own = self.0.node.members().into_iter().find(|it| it.id == identity.member_id);
         let id = format!("{:x}", identity.cluster_id);
-        let cluster = settings.get("service-name").unwrap_or(&id);
+        let cluster = settings.service_name.unwrap_or(id);
         let member = own.map(|it| it.name).unwrap_or_default();
         self.0.watch.notifications.add(text(&format!("Cluster {cluster}, as seen by {member}.")));
     }
@@ -268,7 +261,7 @@ impl Monitor {
         loop {
             sleep(WATCH_INTERVAL / 3).await;
             let settings = self.settings();
-            let Some(url) = settings.get(HEARTBEAT_URL).filter(|_| self.is_watcher()) else {
+            let Some(url) = settings.heartbeat_url.as_deref().filter(|_| self.is_watcher()) else {
                 problems.clear(HEARTBEAT_FAILING, "");
                 continue;
             };

@@ -62,7 +62,8 @@ impl Server {
     }
 
     pub async fn start_with(limits: Limits) -> Self {
-        let options = LoginOptions { hash_cost: HashCost { bcrypt: 4 }, ..LoginOptions::default() };
+        let options =
+            LoginOptions { hash_cost: HashCost { bcrypt: 4 }.into(), ..LoginOptions::default() };
         Self::start_for(limits, options).await
     }
 

@@ -61,7 +61,8 @@ async fn start(directory: &std::path::Path) -> (Node, [String; 2]) {
 async fn serve(group: GroupId, backend: SharedBackend) -> String {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let endpoint = format!("http://{}", listener.local_addr().unwrap());
-    let logins = LoginOptions { hash_cost: HashCost { bcrypt: 4 }, ..LoginOptions::default() };
+    let logins =
+        LoginOptions { hash_cost: HashCost { bcrypt: 4 }.into(), ..LoginOptions::default() };
     let access_control = AccessControl::new(backend, logins, Audit::default());
     tokio::spawn(ShutdownSignal::run(std::future::pending(), move |closing| {
         let frontend =
