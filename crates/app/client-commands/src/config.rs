@@ -15,12 +15,12 @@ use synod_client::Kind;
 
 /// Notes for the help.
 pub(crate) const HELP: &str = "\
-Needs the role root. Most settings are flags of `synod start`, and take effect
-after `synod cluster restart`. A flag in a node's own command line or configuration file wins.
+Needs the role root. A setting takes effect at once, unless `list` says otherwise. Most are also
+flags of `synod start`: a flag in a node's own command line or configuration file wins.
 
 Examples:
   synod config set auto-compaction-retention 30m
-  synod config set service-name synod.internal && synod cluster restart
+  synod config set service-name synod.internal
   synod config set alert-webhook - < webhook-url";
 
 const COLUMNS: [&str; 5] = ["setting", "value", "default", "takes effect", "own flags"];

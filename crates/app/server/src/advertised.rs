@@ -19,8 +19,8 @@ pub(crate) fn protocol_ports(plan: &Plan, client: &[String], protocols: &[Bound]
     let checks_clients = plan.tls.client.as_ref().is_some_and(|it| it.client_authorities.is_some());
     let mut ports = Vec::new();
     for (offer, bound) in plan.protocols.iter().zip(protocols) {
-        let protocol = offer.flag.trim_start_matches("listen-").trim_end_matches("-urls");
-        let checks_clients = checks_clients && !offer.waives_certificates;
+        let protocol = offer.name();
+        let checks_clients = checks_clients && !offer.is_among(&plan.waived_ports);
         let is_named = protocol == KAFKA && !plan.advertise_kafka.is_empty();
         let urls = if is_named { first_kafka_urls(plan) } else { parsed(&bound.urls) };
         ports.extend(urls.into_iter().map(|url| Port {
@@ -29,7 +29,7 @@ pub(crate) fn protocol_ports(plan: &Plan, client: &[String], protocols: &[Bound]
             url: reachable(url, &client).to_string(),
         }));
     }
-    ProtocolPorts { ports, service_name: plan.service_name.clone() }
+    ProtocolPorts { ports, service_name: plan.settings.follow(|it| it.service_name.clone()) }
 }
 
 /// Where Kafka's clients reach this node, and which of these addresses the clients of each socket get.

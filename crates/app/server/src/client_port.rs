@@ -1,7 +1,7 @@
 //! Serves the whole API of a client port: etcd's services, Synod's own, and those of the node's services.
 
 use futures::future::BoxFuture;
-use synod_access::AccessControl;
+use synod_access::{AccessControl, Live};
 use synod_apply::Applier;
 use synod_etcd_server::LockPort;
 use synod_files_server::Files;
@@ -31,7 +31,7 @@ pub async fn serve(
 pub fn serve_with(
     port: ClientPort,
     frontend: Frontend,
-    limits: Limits,
+    limits: impl Into<Live<Limits>>,
     extend: impl FnOnce(Routes) -> Routes,
 ) -> BoxFuture<'static, ()> {
     let extensions = frontend.extensions.clone();
@@ -49,7 +49,7 @@ fn add_calls(
 ) -> Routes {
     let routes = synod_admin_server::add_calls(routes, base, locks, extensions);
     let participants = extensions.get().cloned().unwrap_or_default();
-    let id_lifetime = extensions.get().copied().unwrap_or_default();
+    let id_lifetime = extensions.get().cloned().unwrap_or_default();
     let routes = synod_commit_server::add_calls(routes, base, participants, id_lifetime);
     let applier = Applier::new(base.access_control(), extensions);
     let routes = synod_apply::add_calls(routes, base, applier);

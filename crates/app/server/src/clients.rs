@@ -2,19 +2,21 @@
 
 use crate::advertised::kafka_listeners;
 use crate::apply::Applying;
-use crate::builtin_ca::{self, BuiltinCa};
+use crate::builtin_ca::{self, Certificates};
 use crate::compute::ComputeEngine;
 use crate::exit::Failed;
+use crate::follow_settings::Follower;
 use crate::key_spaces::{KeySpaceOptions, LeftOpen, serve_key_spaces};
 use crate::logins::{log_state, revoke_after_deletions};
 use crate::notify::{notify_ready, print_state};
 use crate::open_ports::{check_client_ports, guard_client_ports, needs_logins};
 use crate::plan::Plan;
+use crate::protocols::table_protection::protection;
 use crate::restart::Restart;
 use crate::root_password::RootPassword;
 use crate::root_reset::serve_resets;
 use crate::services::NodeParts;
-use crate::{client_port, follow_settings, root_password, settings};
+use crate::{client_port, follow_settings, root_password, sagas, setting_rules};
 use futures::future::{BoxFuture, OptionFuture};
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,6 +32,7 @@ use synod_files_server::Files;
 use synod_frontend::{
     ClientPort, DescriptorLimit, Frontend, Metrics, NamesNeedLogin, Opened, Origins, Site,
 };
+use synod_kafka_server::StreamsOptions;
 use synod_node::{NodeHandle, StopReason};
 use synod_saga_server::SagasOptions;
 use synod_service::RunningServices;
@@ -68,7 +71,7 @@ pub(crate) struct ClientPorts {
     pub(crate) protocols: Vec<Opened>,
     /// Their URLs, for clients that ask.
     pub(crate) advertised: ProtocolPorts,
-    pub(crate) builtin_ca: Option<BuiltinCa>,
+    pub(crate) certificates: Option<Certificates>,
     pub(crate) tls: Option<ServerTls>,
     /// The same for ports that ask for no client certificate.
     pub(crate) anonymous_tls: Option<ServerTls>,
@@ -121,16 +124,23 @@ pub(crate) async fn serve_clients(
         KeySpaceOptions::new(plan, ports.tls, audit.clone(), ports.descriptors, metrics.clone());
     let key_space_ports = serve_key_spaces(node.clone(), key_spaces, closing.clone());
     tasks.spawn(serve_resets(node.clone(), plan.data_directory.clone(), audit));
-    let origins = Origins::of(&plan.cors);
+    let origins = plan.settings.follow(|it| Origins::of(&it.cors));
     let mut frontend =
         Frontend { origins, metrics, ..Frontend::new(access_control, closing.into()) };
     compute.install(&mut frontend);
-    if let Some(builtin_ca) = ports.builtin_ca {
-        tasks.spawn(builtin_ca.install(&mut frontend, files.master_keys()));
+    let meta = frontend.as_node().in_group(GroupId::META);
+    tasks.spawn(crate::kept_settings::store(
+        node.clone(),
+        meta.clone(),
+        plan.data_directory.clone(),
+    ));
+    tasks.spawn(Follower::new(plan, node, &meta).run());
+    if let Some(renewing) =
+        ports.certificates.and_then(|it| it.install(&mut frontend, files.master_keys()))
+    {
+        tasks.spawn(renewing);
     }
-    if let Some(tls) = ports.sagas.tls.clone() {
-        tasks.spawn(tls.watch_files("sagas"));
-    }
+    tasks.spawn(sagas::watch_files(ports.sagas.clone()));
     let (kafka_addresses, kafka_positions) = kafka_listeners(plan, &ports.advertised);
     frontend.extensions.insert(kafka_positions);
     let parts = NodeParts {
@@ -138,7 +148,11 @@ pub(crate) async fn serve_clients(
         files,
         tables,
         sagas: ports.sagas,
-        streams: plan.streams,
+        streams: plan.settings.follow(|it| StreamsOptions {
+            num_partitions: it.kafka_num_partitions,
+            auto_create_topics: it.kafka_auto_create_topics,
+            transaction_timeout_ms_max: it.kafka_transaction_max_timeout,
+        }),
         kafka_addresses,
     };
     let mut services = Vec::new();
@@ -149,10 +163,10 @@ pub(crate) async fn serve_clients(
         participants.0.extend(started.participant);
     }
     frontend.extensions.insert(participants);
-    frontend.extensions.insert(plan.commit_id_lifetime);
+    frontend.extensions.insert(plan.settings.follow(|it| it.commit_id_lifetime));
     tasks.spawn(synod_commit_server::expire_ids(frontend.as_node()));
     let backups = ScheduledBackups::new(&frontend.access_control, parts.files.clone());
-    frontend.extensions.insert(plan.table_protection.with(&backups));
+    frontend.extensions.insert(protection(&plan.settings, &backups));
     services.push(backups);
     services.push(Arc::new(LeftOpen(node.clone())));
     tasks.spawn(revoke_after_deletions(node.clone(), parts.files.clone(), &frontend));
@@ -168,16 +182,7 @@ pub(crate) async fn serve_clients(
     frontend.extensions.insert(monitor);
     frontend.extensions.insert(ports.advertised);
     frontend.extensions.insert(SITE);
-    frontend.extensions.insert(settings::rules());
-    let meta = frontend.as_node().in_group(GroupId::META);
-    let directory = plan.data_directory.clone();
-    tasks.spawn(crate::kept_settings::store(node.clone(), meta.clone(), directory.clone()));
-    tasks.spawn(follow_settings::follow(
-        node.clone(),
-        meta.clone(),
-        directory,
-        plan.applied.clone(),
-    ));
+    frontend.extensions.insert(setting_rules::rules());
     frontend.extensions.insert(restarter(plan, meta));
     let mut applying = Applying::new(ports.declaration, &frontend);
     for port in ports.metrics {
@@ -188,7 +193,7 @@ pub(crate) async fn serve_clients(
         probes.spawn(never_fails(synod_etcd_server::pages(frontend).serve(port)));
     }
     let prepared = async {
-        let (cost, audit) = (plan.logins.hash_cost, frontend.access_control.audit());
+        let (cost, audit) = (plan.logins.hash_cost.get(), frontend.access_control.audit());
         builtin_ca::secure(plan, node, audit).await?;
         if let Some(password) = ports.root_password {
             root_password::secure(node, &password, cost, audit).await?;

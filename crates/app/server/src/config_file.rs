@@ -5,6 +5,7 @@
 
 use crate::flags::StartFlags;
 use crate::plan::Plan;
+use crate::settings::WAIVER;
 use clap::builder::ValueParser;
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
@@ -76,7 +77,7 @@ pub(crate) fn keys(command: &Command) -> Vec<&str> {
     command.get_arguments().filter_map(Arg::get_long).filter(|key| *key != "check-only").collect()
 }
 
-pub(crate) fn flag_of<'a>(command: &'a Command, key: &str) -> &'a Arg {
+fn flag_of<'a>(command: &'a Command, key: &str) -> &'a Arg {
     command.get_arguments().find(|it| it.get_long() == Some(key)).expect("the key was checked")
 }
 
@@ -106,15 +107,14 @@ fn arguments(
 }
 
 /// Returns a setting as a checked argument; `None` for a switch that is off, and for an empty list.
-pub(crate) fn argument(
-    command: &Command,
-    key: &str,
-    value: OsString,
-) -> Result<Option<OsString>, String> {
+fn argument(command: &Command, key: &str, value: OsString) -> Result<Option<OsString>, String> {
     let flag = flag_of(command, key);
     let mut argument = OsString::from(format!("--{key}"));
     match (flag.get_action().takes_values(), value.to_str()) {
-        (true, Some("")) if flag.get_value_delimiter().is_some() => return Ok(None),
+        // An empty list of waivers must override the cluster's.
+        (true, Some("")) if flag.get_value_delimiter().is_some() && key != WAIVER => {
+            return Ok(None);
+        }
         (true, _) => argument.extend([OsString::from("="), value]),
         (false, Some("true")) => {}
         (false, Some("false")) => return Ok(None),
@@ -127,7 +127,7 @@ pub(crate) fn argument(
 }
 
 /// The first paragraph of clap's message, in one line.
-pub(crate) fn summary(error: &clap::Error) -> String {
+fn summary(error: &clap::Error) -> String {
     let text = synod_cli::usage::message(error);
     let lines = text.trim_start_matches("error: ").lines().take_while(|line| !line.is_empty());
     lines.map(str::trim).collect::<Vec<_>>().join(" ")

@@ -11,7 +11,8 @@ mod objection;
 mod settings;
 
 use crate::flags::StartFlags;
-use clap::{ArgMatches, Args, CommandFactory, FromArgMatches, Parser};
+use crate::settings::{QUOTA, RETENTION};
+use clap::{Args, Parser};
 use settings::{Setting, Translated};
 use std::ffi::OsString;
 use std::io::Write;
@@ -38,7 +39,7 @@ struct EtcdLine {
 fn with_default_of_etcd(flag: clap::Arg) -> clap::Arg {
     match flag.get_id().as_str() {
         "data_dir" => flag.help("Data directory [default: NAME.etcd]"),
-        "auto_compaction_retention" | "quota_backend_bytes" => {
+        RETENTION | QUOTA => {
             let help = flag.get_help().map(ToString::to_string).unwrap_or_default();
             let without_default = help.split(" [default").next().unwrap_or_default().to_owned();
             flag.default_value("0").help(without_default)
@@ -67,16 +68,10 @@ pub fn run(arguments: Vec<String>) -> ExitCode {
     if translated.arguments.iter().any(|argument| argument == "--version") {
         return print_version();
     }
-    let own = matches(&translated, &[]).unwrap_or_else(|error| synod_cli::usage::exit(&error));
     let flags = parse(&translated).unwrap_or_else(|error| synod_cli::usage::exit(&error));
     if !translated.refusals.is_empty() {
         return fail(Exit::Usage, &translated.refusals.join("\nerror: "));
     }
-    let with = |more: &[OsString]| flags_of(&matches(&translated, more)?);
-    let flags = match crate::settings::complete((flags, &own), with) {
-        Ok(flags) => flags,
-        Err(text) => return fail(Exit::CannotStart, &text),
-    };
     crate::run(flags, &translated.warnings)
 }
 
@@ -139,16 +134,8 @@ fn read_file(path: &str, others: &[Setting]) -> Result<Translated, String> {
 }
 
 fn parse(translated: &Translated) -> Result<StartFlags, clap::Error> {
-    flags_of(&matches(translated, &[])?)
-}
-
-fn matches(translated: &Translated, more: &[OsString]) -> Result<ArgMatches, clap::Error> {
     let line = std::iter::once("etcd").chain(translated.arguments.iter().map(String::as_str));
-    EtcdLine::command().try_get_matches_from(line.map(OsString::from).chain(more.iter().cloned()))
-}
-
-fn flags_of(matches: &ArgMatches) -> Result<StartFlags, clap::Error> {
-    let mut flags = EtcdLine::from_arg_matches(matches)?.flags;
+    let mut flags = EtcdLine::try_parse_from(line)?.flags;
     flags.data_dir.get_or_insert_with(|| format!("{}.etcd", flags.name).into());
     Ok(flags)
 }
@@ -190,7 +177,10 @@ mod tests {
             translate(vec![file], std::iter::empty()),
         ] {
             let plan = crate::Plan::of_flags(parse(&translated.unwrap()).unwrap()).unwrap();
-            assert_eq!(plan.auto_compaction, Some(synod_mvcc::Retention::Revisions(1000)));
+            assert_eq!(
+                crate::data_limits::history(&plan.settings.current(), true),
+                Some(synod_mvcc::Retention::Revisions(1000))
+            );
         }
     }
 

@@ -2,15 +2,14 @@
 
 use crate::Plan;
 use crate::exit::Failed;
+use crate::settings::SettingsInForce;
 use crate::threads::ServiceThreads;
 use clap::Args;
 use std::convert::Infallible;
 use std::future::pending;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
 use synod_access::AccessControl;
-use synod_cli::duration::parse_duration;
 use synod_cli::size::parse_size;
 use synod_files_server::limits::RETENTION_MAX_DEFAULT;
 use synod_files_server::{
@@ -32,15 +31,6 @@ pub(crate) struct FilesFlags {
     /// only chunks]
     #[arg(long, value_parser = parse_size, value_name = "BYTES")]
     pub(crate) files_reserve_bytes: Option<u64>,
-
-    /// How long the chunks of a deleted or replaced file are kept, so that downloads can finish.
-    /// The same on every node
-    #[arg(long, default_value = "1h", value_parser = parse_duration, value_name = "DURATION")]
-    files_keep_deleted: Duration,
-
-    /// How far from now a retention of object lock may end [default: 87840h, which is ten years]
-    #[arg(long, value_parser = parse_duration, value_name = "DURATION")]
-    files_retention_max: Option<Duration>,
 
     /// The master key for encrypted objects, as `openssl rand -hex 32` prints it. The same on
     /// every node, and outside the data directory. Keep a copy: only encrypted backups have it
@@ -85,18 +75,20 @@ impl FilesFlags {
     pub(crate) async fn start(
         &self,
         data_directory: &Path,
+        settings: &SettingsInForce,
         node: &NodeHandle,
         access_control: AccessControl,
         threads: &ServiceThreads,
     ) -> Result<FilesService, Failed> {
         let options = FilesOptions {
             master_keys: self.master_keys(data_directory)?,
-            retention_max: self.files_retention_max.unwrap_or(RETENTION_MAX_DEFAULT),
+            retention_max: settings
+                .follow(|it| it.files_retention_max.unwrap_or(RETENTION_MAX_DEFAULT)),
             reserve_bytes: self.files_reserve_bytes,
             disks: self.files_disks.clone(),
             cluster: node.cluster().0,
             recovered_from: Some(node.bootstrap_record().continues.0).filter(|id| *id != 0),
-            keep_deleted: self.files_keep_deleted,
+            keep_deleted: settings.follow(|it| it.files_keep_deleted),
             pacer: node.host().pacer().clone(),
             ..FilesOptions::new(data_directory.join(DIRECTORY))
         };

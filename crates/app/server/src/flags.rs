@@ -1,30 +1,25 @@
 //! The flags of `synod start`. They have etcd's names where etcd has such a flag.
 
-use crate::commits::CommitFlags;
 use crate::compute_flags::ComputeFlags;
-use crate::data_limits::parse_quota;
 use crate::files::FilesFlags;
 use crate::logins::LoginFlags;
 use crate::protocols::ProtocolFlags;
 use crate::sagas::SagaFlags;
-use crate::settings_file::Applied;
+use crate::settings::{OwnSettings, Settings};
 use crate::tls::TlsFlags;
 use crate::tuning::TuningFlags;
 use clap::{Args, ValueEnum};
-use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 use synod_balance::Policy;
 use synod_cli::duration::parse_duration;
 use synod_cli::exit::EXIT_CODES;
 use synod_cli::logging::LogLevel;
-use synod_cli::size::{parse_size, size_between};
+use synod_cli::size::parse_size;
 use synod_consensus::Protocol;
 use synod_memory::BUDGET_BYTES_MIN;
 use synod_node::{CAPACITY_MAX, ZONE_BYTES_MAX};
 use synod_pacer::limits::SHARE_PERCENT_MIN_DEFAULT;
-use synod_service::limits::{REQUEST_BYTES_MAX, TXN_OPERATIONS_MAX};
-use synod_setup::Subtree;
 
 /// Notes for the help of `synod start`.
 pub const HELP: &str = EXIT_CODES;
@@ -77,11 +72,6 @@ pub struct StartFlags {
     #[arg(long, value_delimiter = ',', value_name = "URLS")]
     pub(crate) advertise_client_urls: Vec<String>,
 
-    /// Host name that leads clients to any member, by DNS or a load balancer. Certificates of the
-    /// built-in CA have it, and `synod user add-app` gives it to clients that take one address
-    #[arg(long, value_name = "HOST", value_parser = parse_host)]
-    pub(crate) service_name: Option<String>,
-
     /// URLs to listen on for other nodes
     #[arg(
         long,
@@ -105,9 +95,6 @@ pub struct StartFlags {
     pub(crate) sagas: SagaFlags,
 
     #[command(flatten)]
-    pub(crate) commits: CommitFlags,
-
-    #[command(flatten)]
     pub(crate) compute: ComputeFlags,
 
     /// Host on which to serve the key spaces of `synod keyspace` [default: that of --listen-client-urls]. For several
@@ -125,19 +112,10 @@ pub struct StartFlags {
           value_parser = clap::value_parser!(u32).range(0..=i64::from(CAPACITY_MAX)))]
     pub(crate) capacity: u32,
 
-    /// Recreate a member's replicas of key spaces elsewhere once it has been unreachable this long.
-    /// The same on every node
-    #[arg(long, default_value = "10m", value_parser = parse_duration, value_name = "DURATION")]
-    pub(crate) repair_after: Duration,
-
     /// Load balancing policy for relaying clients of key spaces that have no replica on this node:
     /// two-choices, least-requests, round-robin, random or key
     #[arg(long, default_value_t = Policy::default(), value_name = "POLICY")]
     pub(crate) relay_policy: Policy,
-
-    /// Origins of web pages that may send requests to the client port and DynamoDB's; * allows all
-    #[arg(long, value_delimiter = ',', value_name = "ORIGINS")]
-    pub(crate) cors: Vec<String>,
 
     /// URLs to advertise to other nodes [default: --listen-peer-urls]
     #[arg(long, value_delimiter = ',', value_name = "URLS")]
@@ -188,17 +166,6 @@ pub struct StartFlags {
     #[arg(long, value_enum, default_value_t = LogLevel::Info, value_name = "LEVEL")]
     pub(crate) log_level: LogLevel,
 
-    /// Size of the data, in bytes, above which writes that add data are refused; 0 and negative
-    /// numbers set no limit [default: 8 GiB, or a quarter of a smaller disk]
-    #[arg(long, value_parser = parse_quota, allow_negative_numbers = true)]
-    #[arg(value_name = "BYTES")]
-    pub(crate) quota_backend_bytes: Option<u64>,
-
-    /// Size of the messages of topics on this node, in bytes, above which producers are refused; 0
-    /// sets no limit
-    #[arg(long, default_value_t = 0, value_parser = parse_size, value_name = "BYTES")]
-    pub(crate) streams_quota_bytes: u64,
-
     /// Free space of the disk, in bytes, below which producers are refused [default: 1 GiB, or a
     /// quarter of a smaller disk]
     #[arg(long, value_parser = parse_size, value_name = "BYTES")]
@@ -229,38 +196,6 @@ pub struct StartFlags {
     #[command(flatten)]
     pub(crate) tuning: TuningFlags,
 
-    /// Unit of --auto-compaction-retention: periodic (a duration) or revision (a number of
-    /// revisions)
-    #[arg(long, default_value = "periodic", value_name = "MODE")]
-    pub(crate) auto_compaction_mode: String,
-
-    /// How much history to keep, such as 30m; without a unit, a period is a number of hours. 0 keeps
-    /// all history until a client compacts it [default: 1h, in either mode]
-    #[arg(long, value_name = "RETENTION")]
-    pub(crate) auto_compaction_retention: Option<String>,
-
-    /// Maximum size of a client's request, in bytes, up to 2 MiB
-    #[arg(long, default_value_t = REQUEST_BYTES_MAX, value_name = "BYTES")]
-    #[arg(value_parser = size_between::<usize>(0, u64::MAX))]
-    pub(crate) max_request_bytes: usize,
-
-    /// Maximum number of operations in a transaction
-    #[arg(long, default_value_t = TXN_OPERATIONS_MAX, value_name = "COUNT")]
-    pub(crate) max_txn_ops: usize,
-
-    /// Interval of progress notifications for idle watches that request them, such as 30s
-    #[arg(long, default_value = "10m", value_parser = parse_duration, value_name = "DURATION")]
-    pub(crate) watch_progress_notify_interval: Duration,
-
-    /// Interval between the leader's heartbeats, in milliseconds [default: 100]
-    #[arg(long, value_name = "MILLISECONDS")]
-    pub(crate) heartbeat_interval: Option<String>,
-
-    /// Time without a heartbeat after which a node may start an election, in milliseconds: at least
-    /// five heartbeat intervals [default: 500, or five heartbeat intervals]
-    #[arg(long, value_name = "MILLISECONDS")]
-    pub(crate) election_timeout: Option<String>,
-
     #[command(flatten)]
     pub(crate) tls: TlsFlags,
 
@@ -290,22 +225,17 @@ pub struct StartFlags {
     #[arg(long, hide = true)]
     pub(crate) check_only: bool,
 
-    /// What the flags have taken from the cluster's settings
+    #[command(flatten)]
+    pub(crate) settings: OwnSettings,
+
+    /// The cluster's settings, as far as the data directory has them
     #[arg(skip)]
-    pub(crate) applied: Applied,
+    pub(crate) stored: Settings,
 }
 
 impl StartFlags {
     pub(crate) fn data_directory(&self) -> PathBuf {
         self.data_dir.clone().unwrap_or_else(|| format!("{}.synod", self.name).into())
-    }
-}
-
-fn parse_host(text: &str) -> Result<String, &'static str> {
-    match (text.parse::<IpAddr>(), text.parse()) {
-        (Ok(address), _) if !address.is_unspecified() => Ok(address.to_string()),
-        (_, Ok(Subtree::Domain(name))) if name.eq_ignore_ascii_case(text) => Ok(name),
-        _ => Err("write one host name or address, without scheme and port"),
     }
 }
 

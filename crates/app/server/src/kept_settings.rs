@@ -8,7 +8,8 @@
 //! - It never replaces a setting. Once it is done, it never brings one back that an operator has removed.
 //! - The previous release reads all that it writes, so it does not wait for the cluster version.
 
-use crate::data_limits::{QUOTA, RETENTION, default_quota_bytes};
+use crate::data_limits::default_quota_bytes;
+use crate::settings::{QUOTA, RETENTION};
 use std::path::PathBuf;
 use std::time::Duration;
 use synod_access::{Access, Decision, Failure, FirstState};
@@ -246,8 +247,8 @@ mod tests {
     #[test]
     fn an_operator_can_change_each_kept_setting() {
         for (_, name, value) in KEPT {
-            assert_eq!((crate::settings::rules().check_name)(name), Ok(()));
-            assert_eq!(synod_admin_server::check_live_setting(name, value), Ok(()));
+            assert!(crate::settings::is_shared(name), "{name}");
+            assert_eq!(crate::settings::check_value(name, value), Ok(()));
         }
     }
 

@@ -12,7 +12,7 @@ use crate::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
-use synod_access::{AccessControl, Audit, Backend, Context, LoginOptions};
+use synod_access::{AccessControl, Audit, Backend, Context, Live, LoginOptions};
 use synod_cli::url::{HostPort, Scheme};
 use synod_consensus::{GroupId, StoreId};
 use synod_frontend::{
@@ -39,9 +39,9 @@ pub(crate) struct KeySpaceOptions {
     addresses: Vec<HostPort>,
     /// For `https` addresses.
     tls: Option<ServerTls>,
-    limits: Limits,
+    limits: Live<Limits>,
     logins: LoginOptions,
-    origins: Origins,
+    origins: Live<Origins>,
     audit: Audit,
     descriptors: DescriptorLimit,
     proxies: TrustedProxies,
@@ -62,7 +62,7 @@ impl KeySpaceOptions {
             tls,
             limits: plan.limits.clone(),
             logins: plan.logins.clone(),
-            origins: Origins::of(&plan.cors),
+            origins: plan.settings.follow(|it| Origins::of(&it.cors)),
             audit,
             descriptors,
             proxies: plan.trusted_proxies.clone(),

@@ -15,7 +15,6 @@
 // 1. What knows no settings.
 mod audit;
 pub mod client_port;
-mod commits;
 pub mod exit;
 mod listen;
 mod notify;
@@ -36,6 +35,7 @@ mod node_settings;
 mod protocols;
 mod retention;
 mod sagas;
+pub mod settings;
 mod timing;
 mod tls;
 mod tokens;
@@ -45,8 +45,8 @@ mod zookeeper;
 // 3. All flags, and the checked plan that follows from them.
 pub mod config_file;
 mod flags;
+mod newcomers;
 mod plan;
-pub mod settings;
 
 // 4. The parts of a node, each started by the plan.
 mod advertised;
@@ -64,6 +64,7 @@ mod open_ports;
 mod port_tls;
 pub mod root_password;
 pub mod root_reset;
+mod setting_rules;
 
 // 5. The node as a whole.
 mod clients;
@@ -94,10 +95,14 @@ pub fn run(flags: StartFlags, warnings: &[String]) -> ExitCode {
 }
 
 /// Like [`run`], for a node with these services.
-pub fn run_with(flags: StartFlags, warnings: &[String], services: &[ServiceEntry]) -> ExitCode {
+pub fn run_with(mut flags: StartFlags, warnings: &[String], services: &[ServiceEntry]) -> ExitCode {
     logging::set_up(flags.log_level);
     warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
     let is_check = flags.check_only;
+    flags.stored = match settings::SettingsFile::read_both(&flags.data_directory()) {
+        Ok(stored) => stored,
+        Err(text) => return fail(Exit::CannotStart, &text),
+    };
     let plan = match Plan::of_flags(flags) {
         Ok(plan) => Plan { services: services.to_vec(), ..plan },
         Err(text) => return fail(Exit::Usage, &text),
@@ -149,6 +154,6 @@ fn check_files(plan: &Plan) -> Result<(), exit::Failed> {
     directory::check_owner(&plan.data_directory, &plan.name).map_err(exit::Failed::cannot_start)?;
     plan.files.master_keys(&plan.data_directory)?;
     apply::read(plan.declaration_file.as_deref())?;
-    plan.sagas.check_tls().map_err(exit::Failed::cannot_start)?;
+    plan.sagas.load_tls(&plan.settings.current()).map_err(exit::Failed::cannot_start)?;
     port_tls::PortTls::load(plan).map(drop)
 }

@@ -4,11 +4,11 @@ mod deleted_users;
 
 pub(crate) use deleted_users::revoke_after_deletions;
 
+use crate::settings::SettingsInForce;
 use crate::tls::TlsPlan;
-use crate::tokens::{TTL_DEFAULT, parse_tokens};
+use crate::tokens::parse_tokens;
 use clap::Args;
 use std::path::PathBuf;
-use std::time::Duration;
 use synod_access::{Backend, LoginOptions};
 use synod_auth::HashCost;
 use synod_cli::url::HostPort;
@@ -29,27 +29,14 @@ pub(crate) struct LoginFlags {
     /// then `,priv-key=FILE`, `,pub-key=FILE` or both, and `,ttl=5m`. The same on every node
     #[arg(long, default_value = "simple", value_name = "KIND")]
     pub(crate) auth_token: String,
-
-    /// How long a simple token is valid after its last use, in seconds
-    #[arg(long, default_value = "300", value_name = "SECONDS")]
-    pub(crate) auth_token_ttl: u64,
-
-    /// Cost of the hash with which a new password is stored, from 4 to 31; one more doubles it
-    #[arg(long, default_value = "10", value_name = "COST", value_parser = clap::value_parser!(u32).range(4..=31))]
-    pub(crate) bcrypt_cost: u32,
 }
 
 impl LoginFlags {
     /// Reads the keys for tokens.
-    pub(crate) fn login_options(&self) -> Result<LoginOptions, String> {
-        let ttl = match self.auth_token_ttl {
-            // As in etcd.
-            0 => TTL_DEFAULT,
-            seconds => Duration::from_secs(seconds),
-        };
-        let tokens = parse_tokens(&self.auth_token, ttl)
+    pub(crate) fn login_options(&self, settings: &SettingsInForce) -> Result<LoginOptions, String> {
+        let tokens = parse_tokens(&self.auth_token, settings.follow(|it| it.auth_token_ttl))
             .map_err(|error| format!("--auth-token: {error}"))?;
-        let hash_cost = HashCost { bcrypt: self.bcrypt_cost };
+        let hash_cost = settings.follow(|it| HashCost { bcrypt: it.bcrypt_cost });
         Ok(LoginOptions { tokens, hash_cost })
     }
 }

@@ -1,5 +1,6 @@
 //! Turns the plan into the configuration of the node.
 
+use crate::data_limits;
 use crate::exit::Failed;
 use crate::plan::Plan;
 use crate::services::declarations;
@@ -8,7 +9,7 @@ use synod_access::ClusterKind;
 use synod_cli::exit::Exit;
 use synod_consensus::Protocol;
 use synod_node::identity::{IDENTITY_FILE, IdentityFile};
-use synod_node::{JoinTarget, NodeConfig};
+use synod_node::{JoinTarget, NodeConfig, StreamLimits};
 use synod_storage::RealDisk;
 
 /// The applied log and each cache of a group in a cluster for tests. They reach their final size within simulated weeks, so
@@ -41,6 +42,7 @@ pub(crate) fn node_config(
         defaults.key_space.value_cache_bytes_max = TEST_BUFFER_BYTES;
         defaults.key_space.znode_cache_bytes_max = TEST_BUFFER_BYTES;
     }
+    let (at_start, reserve_bytes) = (plan.settings.current(), plan.streams_reserve_bytes);
     Ok(NodeConfig {
         consensus: consensus_of(plan)?,
         initial_cluster,
@@ -54,14 +56,17 @@ pub(crate) fn node_config(
         key_space_host: plan.key_space_host.clone(),
         key_space_listen_hosts: plan.listen_key_spaces.iter().map(|it| it.host.clone()).collect(),
         place: plan.place.clone(),
-        repair_after: plan.repair_after,
+        repair_after: plan.settings.follow(|it| it.repair_after),
         relay_policy: plan.relay_policy,
-        quota_bytes: plan.quota_bytes,
-        streams: plan.stream_limits,
+        quota_bytes: data_limits::quota_bytes(&at_start, None),
+        streams: plan.settings.follow(move |it| StreamLimits {
+            quota_bytes: Some(it.streams_quota_bytes).filter(|bytes| *bytes > 0),
+            reserve_bytes,
+        }),
         services_reserve_bytes: plan.services_reserve_bytes,
         pacing: plan.pacing,
         tuning: plan.tuning,
-        auto_compaction: plan.auto_compaction,
+        auto_compaction: data_limits::history(&at_start, false),
         journal: plan.journal.clone(),
         release: synod_etcd_server::published_release(env!("CARGO_PKG_VERSION")),
         election_timeout: plan.timing.election_timeout,

@@ -128,7 +128,8 @@ fn port_without_certificates(plan: &Plan) -> Option<(&str, &HostPort)> {
         ports.push(("listen-client-http-urls", &plan.listen_client_http));
         ports.push(("keyspace-host", &plan.listen_key_spaces));
     }
-    let offers = plan.protocols.iter().filter(|it| !has_authorities || it.waives_certificates);
+    let offers =
+        plan.protocols.iter().filter(|it| !has_authorities || it.is_among(&plan.waived_ports));
     ports.extend(offers.map(|offer| (offer.flag, &offer.urls)));
     let for_data = ports.into_iter().find_map(|(flag, addresses)| {
         Some((flag, addresses.iter().find(|address| !address.is_loopback())?))
@@ -166,7 +167,7 @@ mod tests {
         let metrics = format!("{s3} --listen-metrics-urls=http://192.0.2.1:3");
         assert_eq!(flag(&metrics).unwrap(), "listen-metrics-urls");
         assert_eq!(flag(&format!("{own} --keyspace-host=192.0.2.1")).unwrap(), "keyspace-host");
-        assert_eq!(flag(&format!("{s3} --s3-without-client-certs")).unwrap(), "listen-s3-urls");
+        assert_eq!(flag(&format!("{s3} --without-client-certs=s3")).unwrap(), "listen-s3-urls");
     }
 
     #[test]

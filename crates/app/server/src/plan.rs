@@ -5,26 +5,25 @@ use crate::files::FilesFlags;
 use crate::flags::{ClusterState, StartFlags};
 use crate::listen::items;
 use crate::members::{check_advertised, contradictions};
+use crate::newcomers::flags_for_newcomers;
 use crate::node_settings::NodeSettings;
 use crate::protocols::Offer;
 use crate::protocols::kafka_listeners::check_kafka_pairs;
-use crate::protocols::table_protection::ProtectionFlags;
 use crate::restart::Restart;
-use crate::retention::parse_retention;
 use crate::sagas::SagaFlags;
 use crate::services::{SERVICES, ServiceEntry};
-use crate::settings_file::Applied;
+use crate::settings::{ClusterSettings, OwnSettings, Settings, SettingsInForce};
 use crate::timing::Timing;
 use crate::tls::{TlsPlan, Urls};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
-use synod_access::LoginOptions;
+use synod_access::{Live, LoginOptions};
 use synod_balance::Policy;
 use synod_cli::url::{HostPort, Scheme};
 use synod_consensus::Protocol;
+use synod_frontend::TrustedProxies;
 use synod_memory::Budget;
-use synod_mvcc::Retention;
 use synod_node::{PlaceSettings, Tuning};
 use synod_pacer::PacerOptions;
 use synod_service::Limits;
@@ -48,23 +47,18 @@ pub struct Plan {
     pub(crate) protocols: Vec<Offer<HostPort>>,
     /// Where Kafka's clients are sent, if not to the URLs that the node listens on.
     pub(crate) advertise_kafka: Vec<HostPort>,
-    pub(crate) table_split_bytes: u64,
-    pub(crate) table_protection: ProtectionFlags,
-    pub(crate) streams: synod_kafka_server::StreamsOptions,
+    /// The protocols that ask for no client certificate.
+    pub(crate) waived_ports: Vec<String>,
     pub(crate) services: Vec<ServiceEntry>,
     pub(crate) files: FilesFlags,
     pub(crate) sagas: SagaFlags,
-    pub(crate) commit_id_lifetime: synod_commit_server::IdLifetime,
     pub(crate) compute: ComputeFlags,
     /// Where to serve the key spaces of teams; the ports do not count.
     pub(crate) listen_key_spaces: Vec<HostPort>,
     /// The host of these, if it is another one than that of the other client ports.
     pub(crate) key_space_host: Option<String>,
     pub(crate) place: PlaceSettings,
-    pub(crate) repair_after: Duration,
     pub(crate) relay_policy: Policy,
-    /// Origins of web pages that may send requests to the client port.
-    pub(crate) cors: Vec<String>,
     /// Empty: the URLs that it listens on.
     pub(crate) advertise_client: Vec<String>,
     /// Empty: the URLs that it listens on.
@@ -85,9 +79,7 @@ pub struct Plan {
     pub(crate) cluster_token: String,
     /// `None`: the protocol of the data directory, or the default for a new one.
     pub(crate) consensus: Option<Protocol>,
-    /// The quota at the start. The default follows once the node has seen the cluster's settings.
-    pub(crate) quota_bytes: Option<u64>,
-    pub(crate) stream_limits: synod_node::StreamLimits,
+    pub(crate) streams_reserve_bytes: Option<u64>,
     pub(crate) services_reserve_bytes: Option<u64>,
     pub(crate) pacing: PacerOptions,
     /// What is left of `--memory-bytes` beside SQL and MapReduce.
@@ -95,10 +87,8 @@ pub struct Plan {
     /// The settings that affect only speed, memory and disk space.
     pub tuning: Tuning,
     pub(crate) timing: Timing,
-    /// How much history is kept at the start; `None`: all. The default follows like that of the quota.
-    pub(crate) auto_compaction: Option<Retention>,
     /// Limits of clients' requests.
-    pub(crate) limits: Limits,
+    pub(crate) limits: Live<Limits>,
     pub(crate) logins: LoginOptions,
     pub(crate) root_password_file: Option<PathBuf>,
     /// The file of `--apply`.
@@ -107,22 +97,19 @@ pub struct Plan {
     pub(crate) clients_wait_max: Duration,
     pub(crate) journal: Option<PathBuf>,
     pub(crate) exit_with_stdin: bool,
-    pub(crate) service_name: Option<String>,
-    pub(crate) trusted_proxies: synod_frontend::TrustedProxies,
-    /// What it has taken from the cluster's settings.
-    pub(crate) applied: Applied,
+    pub(crate) trusted_proxies: TrustedProxies,
+    /// The cluster's settings, as they apply to this node.
+    pub(crate) settings: SettingsInForce,
+    pub(crate) own_settings: OwnSettings,
+    /// What the cluster had stored at the start, as far as the node knew.
+    pub(crate) stored_at_start: Settings,
+    /// See [`flags_for_newcomers`].
+    pub(crate) flags_for_newcomers: Settings,
     /// `None` if the node is not all that its process does.
     pub(crate) restart: Option<Restart>,
     /// What contradicts itself in `--initial-cluster`. A node with data has its members from there, so it starts nevertheless.
     pub(crate) contradictions: Vec<String>,
 }
-
-/// The largest request that every node accepts from another one, in bytes.
-const REQUEST_BYTES_ALLOWED_MAX: usize = synod_group::limits::PAYLOAD_BYTES_MAX;
-
-/// The shortest interval of progress notifications: shorter ones would keep idle watches busy.
-/// etcd's value.
-const WATCH_PROGRESS_INTERVAL_MIN: Duration = Duration::from_millis(100);
 
 /// Maximum length of a node's name, in bytes.
 const NAME_BYTES_MAX: usize = 255;
@@ -190,14 +177,7 @@ impl Plan {
             advertise_peer: &advertise_peer,
             cluster: &cluster.values().cloned().collect::<Vec<_>>(),
         };
-        let mut tls = TlsPlan::of_flags(&flags.tls, &data_directory, &urls)?;
-        if let Some(builtin) = &mut tls.builtin {
-            builtin.hosts.clients.extend(flags.service_name.clone());
-            builtin
-                .hosts
-                .clients
-                .extend(flags.protocols.bucket_hosts(flags.service_name.as_deref()));
-        }
+        let tls = TlsPlan::of_flags(&flags.tls, &data_directory, &urls)?;
         check_certificate("listen-metrics-urls", &listen_metrics, &tls)?;
         if !flags.insecure {
             crate::logins::check_peer_port(&listen_peer, &tls)?;
@@ -205,15 +185,16 @@ impl Plan {
         let contradictions = contradictions(&flags.name, &members, &urls);
         check_advertised("listen-client-urls", &listen_client, &advertise_client)?;
         check_advertised("listen-peer-urls", &listen_peer, &advertise_peer)?;
-        check_request_bytes(flags.max_request_bytes)?;
-        let (heartbeat, election) = (&flags.heartbeat_interval, &flags.election_timeout);
-        let timing = Timing::of_flags(heartbeat.as_deref(), election.as_deref())?;
-        let retention = flags.auto_compaction_retention.as_deref().unwrap_or_default();
-        let auto_compaction = parse_retention(&flags.auto_compaction_mode, retention)?;
-        let logins = flags.logins.login_options()?;
+        let fits = |settings: &_| check_fit(settings, flags.tls.builtin_ca, &flags.sagas);
+        let (at_start, _) = flags.settings.resolve(&flags.stored, fits)?;
+        check_cert_hosts(&at_start, flags.tls.builtin_ca)?;
+        let (timing, waived_ports) = (at_start.timing()?, at_start.without_client_certs.clone());
+        let settings = SettingsInForce::new(at_start);
+        let logins = flags.logins.login_options(&settings)?;
+        let flags_for_newcomers = flags_for_newcomers(&flags);
         let node = NodeSettings {
             name: &flags.name,
-            service_name: flags.service_name.as_deref(),
+            shared: &settings,
             certified_hosts: tls.builtin.as_ref().map_or(&[], |builtin| &builtin.hosts.clients),
             urls: &[urls.listen_client, &advertise_client, &listen_peer, &advertise_peer].concat(),
             data_directory: &data_directory,
@@ -235,20 +216,15 @@ impl Plan {
             protocols,
             services: SERVICES.to_vec(),
             advertise_kafka,
-            table_split_bytes: flags.protocols.table_split_bytes,
-            table_protection: flags.protocols.table_protection,
-            streams: flags.protocols.streams(),
-            trusted_proxies: flags.protocols.trusted_proxies(),
+            waived_ports,
+            trusted_proxies: TrustedProxies(settings.follow(|it| it.trusted_proxies.clone())),
             files: flags.files.clone(),
             sagas: flags.sagas.clone(),
-            commit_id_lifetime: flags.commits.commit_id_lifetime,
             compute,
             listen_key_spaces,
             key_space_host: flags.keyspace_host.clone(),
             place: PlaceSettings { zone: flags.zone.clone(), capacity: flags.capacity },
-            repair_after: flags.repair_after,
             relay_policy: flags.relay_policy,
-            cors: items(&flags.cors).map(str::to_owned).collect(),
             advertise_client: advertise_client.iter().map(HostPort::to_string).collect(),
             advertise_peer: advertise_peer.iter().map(HostPort::to_string).collect(),
             initial_cluster: cluster.into_iter().map(|(name, at)| (name, at.to_string())).collect(),
@@ -260,11 +236,7 @@ impl Plan {
             test_cluster: flags.test_cluster,
             cluster_token: flags.initial_cluster_token.clone(),
             consensus: flags.consensus,
-            quota_bytes: flags.quota_backend_bytes.filter(|bytes| *bytes > 0),
-            stream_limits: synod_node::StreamLimits {
-                quota_bytes: Some(flags.streams_quota_bytes).filter(|bytes| *bytes > 0),
-                reserve_bytes: flags.streams_reserve_bytes,
-            },
+            streams_reserve_bytes: flags.streams_reserve_bytes,
             services_reserve_bytes: flags.services_reserve_bytes,
             pacing: PacerOptions {
                 share_percent_min: flags.bulk_share_min,
@@ -273,16 +245,17 @@ impl Plan {
             memory,
             tuning: flags.tuning.tuning(memory),
             timing,
-            auto_compaction,
-            limits: limits(&flags, timing),
+            limits: settings.follow(move |settings| limits(settings, timing)),
             logins,
             root_password_file: flags.logins.root_password_file,
             declaration_file: flags.declaration_file,
             clients_wait_max: CLIENTS_WAIT_MAX,
             journal: flags.journal,
             exit_with_stdin: flags.exit_with_stdin,
-            service_name: flags.service_name,
-            applied: flags.applied,
+            settings,
+            own_settings: flags.settings,
+            stored_at_start: flags.stored,
+            flags_for_newcomers,
             restart: None,
             contradictions,
             name: flags.name,
@@ -297,14 +270,14 @@ fn served(
     tls: &TlsPlan,
 ) -> Result<Vec<Offer<HostPort>>, String> {
     let mut served = Vec::new();
-    for Offer { flag, urls, protocol, waives_certificates } in offers {
+    for Offer { flag, urls, protocol } in offers {
         let urls = parse_all_if_any(flag, &urls)?;
         if !insecure {
             check_loopback(flag, &urls)?;
         }
         check_certificate(flag, &urls, tls)?;
         if !urls.is_empty() {
-            served.push(Offer { flag, urls, protocol, waives_certificates });
+            served.push(Offer { flag, urls, protocol });
         }
     }
     Ok(served)
@@ -327,20 +300,35 @@ fn check_certificate(flag: &str, urls: &[HostPort], tls: &TlsPlan) -> Result<(),
     Ok(())
 }
 
-fn limits(flags: &StartFlags, timing: Timing) -> Limits {
+fn limits(settings: &ClusterSettings, timing: Timing) -> Limits {
     let default = Limits::default();
     Limits {
-        request_bytes_max: flags.max_request_bytes,
-        txn_operations_max: flags.max_txn_ops,
-        watch_progress_interval: match flags.watch_progress_notify_interval {
-            // etcd uses its default, too.
-            Duration::ZERO => default.watch_progress_interval,
-            interval => interval.max(WATCH_PROGRESS_INTERVAL_MIN),
-        },
+        request_bytes_max: settings.max_request_bytes,
+        txn_operations_max: settings.max_txn_ops,
+        watch_progress_interval: settings.watch_progress_notify_interval,
         leaderless_grace: default.leaderless_grace.max(timing.leader_wait()),
         lease_ttl_seconds_min: default.lease_ttl_seconds_min.max(timing.lease_ttl_seconds_min()),
         ..default
     }
+}
+
+/// Says why a node cannot use these settings. It may read the files for the TLS of sagas.
+pub(crate) fn check_fit(
+    settings: &ClusterSettings,
+    has_builtin_ca: bool,
+    sagas: &SagaFlags,
+) -> Result<(), String> {
+    check_cert_hosts(settings, has_builtin_ca)?;
+    sagas.load_tls(settings)
+}
+
+fn check_cert_hosts(settings: &ClusterSettings, has_builtin_ca: bool) -> Result<(), String> {
+    if !settings.cert_hosts.is_empty() && !has_builtin_ca {
+        return Err(
+            "--cert-hosts needs --builtin-ca: add the hosts to your own certificates".to_owned()
+        );
+    }
+    Ok(())
 }
 
 /// Where to listen for the clients of key spaces: wherever other clients are served.
@@ -353,16 +341,6 @@ fn key_space_addresses(listen_client: &[HostPort], host: Option<&String>) -> Vec
         }
     }
     addresses
-}
-
-fn check_request_bytes(request_bytes: usize) -> Result<(), String> {
-    if request_bytes <= REQUEST_BYTES_ALLOWED_MAX {
-        return Ok(());
-    }
-    Err(format!(
-        "--max-request-bytes: nodes accept requests of at most {REQUEST_BYTES_ALLOWED_MAX} bytes: \
-         set that, and store larger values in several keys"
-    ))
 }
 
 /// Checks the name of a node that was given with `flag`.
@@ -437,8 +415,8 @@ pub(crate) mod tests {
 
     /// The plan of these arguments of `synod start`.
     pub(crate) fn plan(arguments: &[&str]) -> Result<Plan, String> {
-        let line = Line::try_parse_from([&["synod"], arguments].concat()).unwrap();
-        Plan::of_flags(line.flags)
+        let line = Line::try_parse_from([&["synod"], arguments].concat());
+        Plan::of_flags(line.map_err(|error| error.to_string())?.flags)
     }
 
     #[test]
@@ -447,7 +425,7 @@ pub(crate) mod tests {
         assert_eq!(plan.listen_client[0].to_string(), "http://127.0.0.1:2379");
         assert_eq!(plan.data_directory, PathBuf::from("default.synod"));
         assert!(plan.initial_cluster.is_empty() && plan.may_bootstrap);
-        assert_eq!((plan.quota_bytes, plan.consensus), (None, None));
+        assert_eq!((plan.settings.current().quota_backend_bytes, plan.consensus), (None, None));
     }
 
     #[test]
@@ -489,20 +467,24 @@ pub(crate) mod tests {
     #[test]
     fn limits_of_requests_are_taken_from_the_flags() {
         let flags = ["--max-txn-ops=9", "--watch-progress-notify-interval=1m30s"];
-        let limits = plan(&flags).unwrap().limits;
+        let limits = plan(&flags).unwrap().limits.get();
         assert_eq!(limits.txn_operations_max, 9);
         assert_eq!(limits.watch_progress_interval.as_secs(), 90);
         assert!(plan(&["--max-request-bytes=2097152"]).is_ok());
         assert!(
             plan(&["--max-request-bytes=2097153"]).unwrap_err().contains("--max-request-bytes")
         );
-        assert_eq!(plan(&["--quota-backend-bytes", "-1"]).unwrap().quota_bytes, None);
+        assert_eq!(
+            plan(&["--quota-backend-bytes", "-1"]).unwrap().settings.current().quota_backend_bytes,
+            Some(0)
+        );
     }
 
     #[test]
     fn a_retention_that_cannot_be_read_is_refused() {
         let kept = plan(&["--auto-compaction-retention=2"]).unwrap();
-        assert_eq!(kept.auto_compaction, Some(Retention::Period(Duration::from_secs(7200))));
+        let history = crate::data_limits::history(&kept.settings.current(), false);
+        assert_eq!(history, Some(synod_mvcc::Retention::Period(Duration::from_secs(7200))));
         for flag in ["--auto-compaction-retention=-1", "--auto-compaction-mode=daily"] {
             assert!(plan(&[flag]).unwrap_err().contains("--auto-compaction"), "{flag}");
         }
@@ -519,11 +501,11 @@ pub(crate) mod tests {
     #[test]
     fn clients_wait_for_leaders_as_long_as_elections_take() {
         let default = plan(&[]).unwrap();
-        assert_eq!((default.timing, default.limits), (Timing::default(), Limits::default()));
+        assert_eq!((default.timing, default.limits.get()), (Timing::default(), Limits::default()));
         let slow = plan(&["--election-timeout=5000", "--heartbeat-interval=500"]).unwrap();
         assert_eq!(slow.timing.heartbeat_interval.as_millis(), 500);
-        assert_eq!(slow.limits.leaderless_grace.as_secs(), 15);
-        assert_eq!(slow.limits.lease_ttl_seconds_min, 8);
+        assert_eq!(slow.limits.get().leaderless_grace.as_secs(), 15);
+        assert_eq!(slow.limits.get().lease_ttl_seconds_min, 8);
     }
 
     #[test]

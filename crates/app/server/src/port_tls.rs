@@ -28,7 +28,7 @@ impl PortTls {
             .tls
             .client
             .clone()
-            .filter(|_| plan.protocols.iter().any(|it| it.waives_certificates));
+            .filter(|_| plan.protocols.iter().any(|it| it.is_among(&plan.waived_ports)));
         let anonymous = waived
             .map(|files| ServerTls::for_clients(ServerFiles { client_authorities: None, ..files }))
             .transpose();
@@ -90,6 +90,16 @@ impl PortTls {
             ];
             ports.into_iter().filter_map(|(port, expiry)| Some((port, expiry?))).collect()
         }
+    }
+}
+
+impl Plan {
+    /// Reads the certificates and keys that the flags name.
+    ///
+    /// # Errors
+    /// The node would refuse one.
+    pub fn check_certificates(&self) -> Result<(), String> {
+        PortTls::load(self).map(drop).map_err(|failed| failed.text)
     }
 }
 

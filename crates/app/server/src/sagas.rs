@@ -1,26 +1,17 @@
 //! The flags for sagas, TCC, two-phase messages and XA.
 
 use crate::exit::Failed;
+use crate::settings::{ClusterSettings, SettingsInForce};
 use clap::Args;
 use std::path::PathBuf;
-use std::time::Duration;
-use synod_cli::duration::parse_duration;
+use std::sync::{Arc, OnceLock};
 use synod_frontend::DescriptorLimit;
-use synod_saga_server::{AllowList, AllowedUrl, SagasOptions};
+use synod_saga_server::{AllowList, SagasOptions};
 use synod_tls::{ClientFiles, ClientTls, Identity, Trust};
 
 /// See the module's documentation.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct SagaFlags {
-    /// The services that sagas may call, such as http://stock:9001 or https://pay.example/api; a
-    /// port of * allows all ports. The same on every node. Without it, sagas are refused
-    #[arg(long, value_delimiter = ',', value_name = "URLS")]
-    saga_urls: Vec<AllowedUrl>,
-
-    /// How long a finished saga can be queried, and its gid is recognized. The same on every node
-    #[arg(long, default_value = "24h", value_parser = parse_keep, value_name = "DURATION")]
-    saga_keep_finished: Duration,
-
     /// CAs of the services with https (PEM) [default: those of the system]
     #[arg(long, value_name = "FILE")]
     saga_ca_file: Option<PathBuf>,
@@ -32,26 +23,34 @@ pub(crate) struct SagaFlags {
     /// Private key of --saga-cert-file (PEM)
     #[arg(long, value_name = "FILE", requires = "saga_cert_file")]
     saga_key_file: Option<PathBuf>,
-}
 
-fn parse_keep(text: &str) -> Result<Duration, String> {
-    let too_short =
-        || "keep them for at least 1s: clients read the result after the end".to_owned();
-    Some(parse_duration(text)?).filter(|keep| keep.as_secs() >= 1).ok_or_else(too_short)
+    #[arg(skip)]
+    loaded: Arc<OnceLock<ClientTls>>,
 }
 
 impl SagaFlags {
-    /// Reads the files of TLS.
-    pub(crate) fn load(&self, descriptors: DescriptorLimit) -> Result<SagasOptions, Failed> {
-        let allowed = AllowList(self.saga_urls.clone());
-        let tls =
-            allowed.needs_tls().then(|| self.tls()).transpose().map_err(Failed::cannot_start)?;
-        Ok(SagasOptions { allowed, tls, descriptors, keep_finished: self.saga_keep_finished })
+    /// Reads the files of TLS if the services need them.
+    pub(crate) fn options(
+        &self,
+        settings: &SettingsInForce,
+        descriptors: DescriptorLimit,
+    ) -> Result<SagasOptions, Failed> {
+        self.load_tls(&settings.current()).map_err(Failed::cannot_start)?;
+        Ok(SagasOptions {
+            allowed: settings.follow(|it| AllowList(it.saga_urls.clone())),
+            tls: Arc::clone(&self.loaded),
+            descriptors,
+            keep_finished: settings.follow(|it| it.saga_keep_finished),
+        })
     }
 
-    /// Says why [`Self::load`] would fail, if it would.
-    pub(crate) fn check_tls(&self) -> Result<(), String> {
-        if AllowList(self.saga_urls.clone()).needs_tls() { self.tls().map(drop) } else { Ok(()) }
+    /// Reads the files of TLS once, when settings first allow a service with `https`.
+    pub(crate) fn load_tls(&self, settings: &ClusterSettings) -> Result<(), String> {
+        if self.loaded.get().is_none() && AllowList(settings.saga_urls.clone()).needs_tls() {
+            let tls = self.tls()?;
+            self.loaded.get_or_init(|| tls);
+        }
+        Ok(())
     }
 
     fn tls(&self) -> Result<ClientTls, String> {
@@ -62,5 +61,16 @@ impl SagaFlags {
         let tls = ClientTls::for_clients(files)
             .map_err(|error| format!("TLS for --saga-urls: {error}"))?;
         Ok(tls.without_http2())
+    }
+}
+
+/// Reloads the files of TLS when they change, from the time that they are read.
+pub(crate) async fn watch_files(options: SagasOptions) {
+    loop {
+        let changed = options.allowed.changed();
+        match options.tls.get() {
+            Some(tls) => return tls.clone().watch_files("sagas").await,
+            None => changed.await,
+        }
     }
 }

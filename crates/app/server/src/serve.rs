@@ -1,7 +1,7 @@
 //! Starts a node and its client listeners, and stops them.
 
 use crate::bound::Bound;
-use crate::builtin_ca::{self, BuiltinCa};
+use crate::builtin_ca::{self, Certificates};
 use crate::clients::{ClientPorts, Services, serve_clients};
 use crate::compute::ComputeEngine;
 use crate::exit::Failed;
@@ -79,14 +79,16 @@ async fn serve_with_files(
 ) -> Result<StopReason, Failed> {
     let audit = audit::open(&plan.data_directory);
     let access_control = AccessControl::new(Arc::new(node.clone()), plan.logins.clone(), audit);
-    let service =
-        plan.files.start(&plan.data_directory, node, access_control.clone(), threads).await?;
+    let service = plan
+        .files
+        .start(&plan.data_directory, &plan.settings, node, access_control.clone(), threads)
+        .await?;
     let ended = async {
         let files = service.files();
         let tables = synod_table_server::Tables::new(
             &access_control,
             Arc::new(node.clone()),
-            plan.table_split_bytes,
+            plan.settings.follow(|it| it.table_split_bytes),
         );
         let compute = ComputeEngine::start(plan, node, &access_control, &files, &tables)
             .map_err(Failed::cannot_start)?;
@@ -138,9 +140,8 @@ fn open_ports(
         Vec::from_iter(ports.map(|port| port.with_accounting(counters.accounting(), protocol)))
     };
     for (planned, bound) in plan.protocols.iter().zip(bound) {
-        let tls = if planned.waives_certificates { &tls.anonymous } else { &tls.client };
-        let name = planned.flag.trim_start_matches("listen-").trim_end_matches("-urls");
-        let ports = accounted(bound.into_ports(tls.as_ref(), descriptors)?, name);
+        let tls = if planned.is_among(&plan.waived_ports) { &tls.anonymous } else { &tls.client };
+        let ports = accounted(bound.into_ports(tls.as_ref(), descriptors)?, planned.name());
         protocols.push(planned.protocol.open(ports));
     }
     config.peer_tls = tls.peer.clone();
@@ -155,10 +156,10 @@ fn open_ports(
         metrics: behind_proxies(metrics).collect(),
         protocols,
         advertised,
-        builtin_ca: renewer.map(|renewer| BuiltinCa::new(renewer, &tls, &config)),
+        certificates: Certificates::of(plan, renewer, &tls, &config),
         counters,
         facts,
-        sagas: plan.sagas.load(descriptors)?,
+        sagas: plan.sagas.options(&plan.settings, descriptors)?,
         tls: tls.client,
         anonymous_tls: tls.anonymous,
         descriptors,

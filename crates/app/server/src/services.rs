@@ -1,6 +1,7 @@
 //! The services of this release. A new kind of data is a line in [`SERVICES`].
 
 use std::sync::Arc;
+use synod_access::Live;
 use synod_catalog::Service;
 use synod_commit_server::Participant;
 use synod_files_server::{FILES, Files};
@@ -50,7 +51,7 @@ pub struct NodeParts {
     pub(crate) files: Files,
     pub(crate) tables: Tables,
     pub(crate) sagas: SagasOptions,
-    pub(crate) streams: StreamsOptions,
+    pub(crate) streams: Live<StreamsOptions>,
     pub(crate) kafka_addresses: Vec<Address>,
 }
 
@@ -79,8 +80,11 @@ fn start_sagas(parts: &NodeParts, frontend: &mut Frontend) -> StartedService {
 }
 
 fn start_streams(parts: &NodeParts, frontend: &mut Frontend) -> StartedService {
-    let streams =
-        Streams::new(&frontend.access_control, parts.kafka_addresses.clone(), parts.streams);
+    let streams = Streams::new(
+        &frontend.access_control,
+        parts.kafka_addresses.clone(),
+        parts.streams.clone(),
+    );
     StartedService::participating(StreamsMonitor::new(
         frontend,
         streams,

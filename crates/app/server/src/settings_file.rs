@@ -2,20 +2,8 @@
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
-use synod_admin_server::FlagValue;
 use synod_catalog::Settings;
 use synod_setup::{PRIVATE, replace_file};
-
-/// What a node has started with.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Applied {
-    /// The cluster's settings, as far as it knew them.
-    pub(crate) settings: Settings,
-    /// The value of each shared flag. Those that the node follows while it runs have their value without the settings.
-    pub(crate) flags: Vec<FlagValue>,
-    /// The settings that it has left out, each with the reason.
-    pub(crate) left_out: Vec<(String, String)>,
-}
 
 /// A file with one line `NAME=VALUE` for each setting. It has no secrets.
 #[derive(Clone, Debug)]
@@ -32,6 +20,13 @@ impl SettingsFile {
     #[must_use]
     pub fn first_in(data_directory: &Path) -> Self {
         Self(data_directory.join("settings.first"))
+    }
+
+    /// The settings that a node starts with.
+    pub(crate) fn read_both(data_directory: &Path) -> Result<Settings, String> {
+        let mut settings = Self::first_in(data_directory).read()?;
+        settings.0.extend(Self::copy_in(data_directory).read()?.0);
+        Ok(settings)
     }
 
     /// None if the file does not exist.

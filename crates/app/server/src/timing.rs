@@ -35,22 +35,18 @@ impl Default for Timing {
 }
 
 impl Timing {
-    /// Reads the flags, which are numbers of milliseconds.
+    /// Fills in the defaults.
     ///
     /// # Errors
     /// Returns a message that names the invalid flag.
-    pub(crate) fn of_flags(
-        heartbeat_interval: Option<&str>,
-        election_timeout: Option<&str>,
+    pub(crate) fn of(
+        heartbeat_interval: Option<Duration>,
+        election_timeout: Option<Duration>,
     ) -> Result<Self, String> {
         let default = Self::default();
-        let heartbeat_interval = heartbeat_interval
-            .map_or(Ok(default.heartbeat_interval), |text| parse("heartbeat-interval", text))?;
+        let heartbeat_interval = heartbeat_interval.unwrap_or(default.heartbeat_interval);
         let shortest = heartbeat_interval * HEARTBEATS_PER_TIMEOUT_MIN;
-        let election_timeout = election_timeout
-            .map_or(Ok(default.election_timeout.max(shortest)), |text| {
-                parse("election-timeout", text)
-            })?;
+        let election_timeout = election_timeout.unwrap_or(default.election_timeout.max(shortest));
         if election_timeout < shortest {
             return Err(format!(
                 "--election-timeout: {} ms are less than {HEARTBEATS_PER_TIMEOUT_MIN} heartbeat \
@@ -72,22 +68,6 @@ impl Timing {
         Ok(Self { election_timeout, heartbeat_interval })
     }
 
-    /// Checks the value of a setting of the cluster, which has stricter limits than the flag of that name.
-    pub(crate) fn check_shared(name: &str, value: &str) -> Result<(), String> {
-        let least = match name {
-            "heartbeat-interval" => SHARED_HEARTBEAT_INTERVAL_MIN,
-            "election-timeout" => SHARED_ELECTION_TIMEOUT_MIN,
-            _ => return Ok(()),
-        };
-        if parse(name, value)? >= least {
-            return Ok(());
-        }
-        Err(format!(
-            "--{name} is in milliseconds, and with {value} ms the cluster might keep no leader: set at least {}",
-            least.as_millis()
-        ))
-    }
-
     /// How long clients should wait for a new leader: an election usually takes one to two timeouts.
     pub(crate) fn leader_wait(&self) -> Duration {
         self.election_timeout * 3
@@ -101,13 +81,31 @@ impl Timing {
     }
 }
 
-fn parse(flag: &str, text: &str) -> Result<Duration, String> {
+/// Checks the timers for a whole cluster, which have stricter limits than a node's flags.
+pub(crate) fn check_for_cluster(
+    heartbeat_interval: Option<Duration>,
+    election_timeout: Option<Duration>,
+) -> Result<(), String> {
+    let timers = [
+        (heartbeat_interval, SHARED_HEARTBEAT_INTERVAL_MIN),
+        (election_timeout, SHARED_ELECTION_TIMEOUT_MIN),
+    ];
+    for (timer, least) in timers {
+        if let Some(timer) = timer.filter(|timer| *timer < least) {
+            return Err(format!(
+                "it is in milliseconds, and with {} ms the cluster might keep no leader: set at least {}",
+                timer.as_millis(),
+                least.as_millis()
+            ));
+        }
+    }
+    Ok(())
+}
+
+pub(crate) fn parse(text: &str) -> Result<Duration, &'static str> {
     let milliseconds = text.parse::<u32>().ok().filter(|milliseconds| *milliseconds > 0);
-    milliseconds.map(|it| Duration::from_millis(it.into())).ok_or_else(|| {
-        format!(
-            "--{flag}: '{text}' is not a number of milliseconds above 0: write one, such as 500"
-        )
-    })
+    let milliseconds = milliseconds.ok_or("write a number of milliseconds above 0, such as 500")?;
+    Ok(Duration::from_millis(milliseconds.into()))
 }
 
 #[cfg(test)]
@@ -115,7 +113,8 @@ mod tests {
     use super::*;
 
     fn milliseconds(heartbeat: Option<&str>, election: Option<&str>) -> Result<[u128; 2], String> {
-        let timing = Timing::of_flags(heartbeat, election)?;
+        let timing =
+            Timing::of(heartbeat.map(parse).transpose()?, election.map(parse).transpose()?)?;
         Ok([timing.heartbeat_interval.as_millis(), timing.election_timeout.as_millis()])
     }
 
@@ -131,10 +130,10 @@ mod tests {
     #[test]
     fn what_etcd_refuses_is_refused() {
         let refused = [
-            (Some("0"), None, "--heartbeat-interval"),
-            (Some("100ms"), None, "--heartbeat-interval"),
-            (None, Some("0"), "--election-timeout"),
-            (None, Some("-1"), "--election-timeout"),
+            (Some("0"), None, "above 0"),
+            (Some("100ms"), None, "number of milliseconds"),
+            (None, Some("0"), "above 0"),
+            (None, Some("-1"), "above 0"),
             (None, Some("499"), "at least 500 ms"),
             (Some("201"), Some("1000"), "at least 1005 ms"),
             (None, Some("50001"), "at most 50000 ms"),
@@ -149,7 +148,7 @@ mod tests {
     #[test]
     fn a_lease_outlasts_an_election() {
         let seconds =
-            |election| Timing::of_flags(None, Some(election)).unwrap().lease_ttl_seconds_min();
+            |election| Timing::of(None, parse(election).ok()).unwrap().lease_ttl_seconds_min();
         assert_eq!(["500", "1000", "5000", "50000"].map(seconds), [1, 2, 8, 75]);
     }
 }

@@ -4,7 +4,6 @@
 //! A port with an `https` URL has a certificate. The peer port uses TLS with every peer or with
 //! none.
 
-use crate::listen::items;
 use clap::Args;
 use std::path::{Path, PathBuf};
 use synod_cli::url::{HostPort, Scheme};
@@ -40,11 +39,7 @@ pub(crate) struct TlsFlags {
     /// Take all certificates from the cluster's own CAs, and renew them. `synod init` and `synod join`
     /// set this. Clients need no certificate
     #[arg(long, conflicts_with_all = OF_OWN_CERTIFICATES)]
-    builtin_ca: bool,
-
-    /// With --builtin-ca: further hosts under which clients reach this node, such as a load balancer
-    #[arg(long, value_name = "HOSTS", value_delimiter = ',', requires = "builtin_ca")]
-    cert_hosts: Vec<String>,
+    pub(crate) builtin_ca: bool,
 
     /// With --builtin-ca: keep the CA file and the members' addresses current in this directory, for
     /// clients on this machine
@@ -62,7 +57,7 @@ pub(crate) struct TlsFlags {
 
     /// CA certificates (PEM); clients must present a certificate that one of them signed
     #[arg(long, value_name = "FILE")]
-    trusted_ca_file: Option<PathBuf>,
+    pub(crate) trusted_ca_file: Option<PathBuf>,
 
     /// Require client certificates; --trusted-ca-file implies this
     #[arg(long)]
@@ -92,11 +87,11 @@ pub(crate) struct TlsFlags {
     /// Common names, separated by commas; the certificate of a node that connects must have one.
     /// Without this flag and the next, it must name the host of that node's peer URL
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
-    peer_cert_allowed_cn: Vec<String>,
+    pub(crate) peer_cert_allowed_cn: Vec<String>,
 
     /// Hosts, separated by commas; the certificate of a node that connects must be valid for one
     #[arg(long, value_name = "HOSTS", value_delimiter = ',')]
-    peer_cert_allowed_hostname: Vec<String>,
+    pub(crate) peer_cert_allowed_hostname: Vec<String>,
 
     /// CA certificates (PEM); other nodes must present a certificate that one of them signed. Use
     /// another CA than for clients
@@ -156,8 +151,7 @@ impl TlsPlan {
     }
 
     fn of_builtin_ca(flags: &TlsFlags, pki: Pki, urls: &Urls<'_>) -> Self {
-        let mut clients = hosts([urls.listen_client, urls.advertise_client]);
-        clients.extend(items(&flags.cert_hosts).map(str::to_owned));
+        let clients = hosts([urls.listen_client, urls.advertise_client]);
         let hosts = Hosts { clients, peers: hosts([urls.listen_peer, urls.advertise_peer]) };
         Self {
             client: Some(ServerFiles {

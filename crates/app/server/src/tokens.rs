@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::sync::Arc;
 use std::time::Duration;
-use synod_access::{JwtKey, TokenKind};
+use synod_access::{JwtKey, Live, TokenKind};
 use synod_cli::duration::parse_duration;
 
 const METHOD: &str = "sign-method";
@@ -21,7 +21,7 @@ const TTL_MIN: Duration = Duration::from_secs(1);
 ///
 /// # Errors
 /// Returns what is wrong, and what would be right.
-pub(crate) fn parse_tokens(value: &str, ttl: Duration) -> Result<TokenKind, String> {
+pub(crate) fn parse_tokens(value: &str, ttl: Live<Duration>) -> Result<TokenKind, String> {
     let (kind, options) = value.split_once(',').unwrap_or((value, ""));
     match kind {
         "simple" if options.is_empty() => Ok(TokenKind::Simple(ttl)),
@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     fn refusal(value: &str) -> String {
-        parse_tokens(value, TTL_DEFAULT).expect_err(value)
+        parse_tokens(value, TTL_DEFAULT.into()).expect_err(value)
     }
 
     #[test]
@@ -73,8 +73,8 @@ mod tests {
         let secret = directory.path().join("secret");
         fs::write(&secret, "secret").unwrap();
         let jwt = format!("jwt,sign-method=HS256,priv-key={}", secret.display());
-        let parse = |value: &str| parse_tokens(value, Duration::from_secs(7)).unwrap();
-        assert!(matches!(parse("simple"), TokenKind::Simple(ttl) if ttl.as_secs() == 7));
+        let parse = |value: &str| parse_tokens(value, Duration::from_secs(7).into()).unwrap();
+        assert!(matches!(parse("simple"), TokenKind::Simple(ttl) if ttl.get().as_secs() == 7));
         assert!(matches!(parse(&jwt), TokenKind::Jwt(_, TTL_DEFAULT)));
         let longer = parse(&format!("{jwt},ttl=1h"));
         assert!(matches!(longer, TokenKind::Jwt(_, ttl) if ttl.as_secs() == 3600));

@@ -17,7 +17,7 @@ use synod_cli::{CommandFuture, Global, profile};
 use synod_client::Kind;
 use synod_client_commands::member::invite::Invite;
 use synod_node::limits::VOTERS_MAX;
-use synod_server::settings::{Settings, SettingsFile, check_flags, is_shared};
+use synod_server::settings::{self, Settings, SettingsFile, is_shared};
 use synod_setup::{ClusterRecord, Moment, NameConstraints, PRIVATE, Port, Subtree};
 
 /// Notes for the help.
@@ -87,13 +87,14 @@ impl Init {
             .cloned()
             .partition(|it| it.split('=').next().is_some_and(is_shared));
         let settings = Settings::of_lines(settings);
-        check_flags(&settings).map_err(Problem::Usage)?;
+        settings::check(&settings).map_err(Problem::Usage)?;
         let machine =
             Machine::new(&self.node.machine, self.node.name.clone(), directories.clone(), &shared)?;
         machine.check_disks(false)?;
         let names = self.constraints(&machine.client_host())?;
         let password = generate_password()?;
         Task::Init.begin(directories)?;
+        install::create_directory(directories.pki().path(), install::PRIVATE_DIRECTORY)?;
         let record =
             ClusterRecord::generate(names, shared, Moment::now().seconds).map_err(incomplete)?;
         directories.pki().save_mirror(&record).map_err(incomplete)?;

@@ -1,12 +1,12 @@
-//! Completes a command line from files: a node's configuration and its cluster's settings, or the client profile.
+//! Completes a command line from files: a node's configuration, or the client profile.
 
 use crate::{ETCD_NAME, WITHOUT_CLUSTER, cli};
+use clap::ArgMatches;
 use clap::parser::ValueSource;
-use clap::{ArgMatches, FromArgMatches};
 use std::ffi::OsString;
 use synod_cli::problem::Problem;
 use synod_cli::{Global, profile};
-use synod_server::{StartFlags, config_file, settings};
+use synod_server::config_file;
 
 /// Commands that other commands start. A broken profile must not stop them.
 const INTERNAL: [&str; 2] = ["demo-work", "end-orphan"];
@@ -21,21 +21,6 @@ pub(crate) fn with_config_file(mut arguments: Vec<OsString>) -> Result<Vec<OsStr
         arguments.extend(config_file::missing_arguments(start)?);
     }
     Ok(arguments)
-}
-
-/// Adds the cluster's settings to the `flags` of `synod start`, which `arguments` and their `matches` have given.
-pub(crate) fn with_cluster_settings(
-    flags: StartFlags,
-    matches: &ArgMatches,
-    arguments: &[OsString],
-) -> Result<StartFlags, String> {
-    fn of_start(matches: &ArgMatches) -> &ArgMatches {
-        matches.subcommand_matches("start").expect("the command is start")
-    }
-    settings::complete((flags, of_start(matches)), |more| {
-        let matches = cli().try_get_matches_from([arguments, more].concat())?;
-        StartFlags::from_arg_matches(of_start(&matches))
-    })
 }
 
 /// Applies the profile to a client command that names neither endpoints nor a data directory. So its password goes to no other

@@ -185,10 +185,7 @@ fn run() -> ExitCode {
         Command::Join(command) => synod_cli::run(command.run(&global), global.output),
         Command::Start(flags) => {
             process::prepare();
-            match defaults::with_cluster_settings(*flags, &matches, &arguments) {
-                Ok(flags) => synod_server::run(flags, &[]),
-                Err(text) => fail(Exit::CannotStart, &text),
-            }
+            synod_server::run(*flags, &[])
         }
         Command::Etcd { arguments } => etcd::run(arguments),
         Command::Recover(flags) => recover::run(&flags, &declarations(SERVICES)),

@@ -101,7 +101,7 @@ impl Submit {
         if storage.needs_certificate && !user.has(trust_store::XML_SETTING) {
             return Err(Problem::Usage(
             "found no member whose WebHDFS accepts clients without a certificate, and Spark has none: \
-             enable authentication, and start the nodes with --webhdfs-without-client-certs"
+             enable authentication, and add webhdfs to the setting without-client-certs"
                 .into(),
         ));
         }

@@ -223,7 +223,7 @@ async fn only_the_port_of_s3_waives_certificates_and_only_if_told() {
             format!("--key-file={}", pair.key.display()),
             format!("--trusted-ca-file={}", ca.file.display()),
         ];
-        let waiver = is_waived.then(|| "--s3-without-client-certs".to_owned());
+        let waiver = is_waived.then(|| "--without-client-certs=s3".to_owned());
         let plan =
             Plan::of_flags(Start::parse_from(flags.into_iter().chain(waiver)).flags).unwrap();
         let (stop, stopped) = oneshot::channel::<()>();

@@ -7,13 +7,16 @@ use crate::roster::store_key;
 use bytes::Bytes;
 use synod_access::{Backend, Context, Failure, Refused};
 use synod_auth::ChangeRefusal;
-use synod_catalog::PutIfUnchanged;
+use synod_catalog::{PutIfUnchanged, Settings};
 use synod_consensus::{GroupId, StoreId};
 use synod_group_host::{publish, read_key};
 use synod_mvcc::Reader;
 use tokio::time::sleep;
 
 const META: Context = Context::new(GroupId::META);
+
+/// The setting that opens ports to clients without a certificate, also on members that start later.
+const WAIVER: &str = "without-client-certs";
 
 fn key(store: StoreId) -> Bytes {
     store_key("needs-logins/", store)
@@ -53,8 +56,9 @@ impl NodeHandle {
 
     /// Refuses to disable authentication if a member needs it, even one that is down.
     pub(super) fn check_ports(&self, meta: &Reader) -> Result<(), Failure> {
+        let is_waived = Settings::read(meta).map_err(unreadable)?.get(WAIVER).is_some();
         for store in self.roster().map_err(unreadable)?.members.into_keys() {
-            if needs_logins(meta, store)? {
+            if is_waived || needs_logins(meta, store)? {
                 return Err(Failure::Refused(Refused::Accounts(ChangeRefusal::PortNeedsLogins)));
             }
         }

@@ -35,5 +35,7 @@ mod tree;
 
 pub use calls::add_calls;
 pub use cluster::{ProtocolPorts, Restarter};
-pub use monitoring::{FlagValue, Monitor, NodeFacts, ReadChunkLayout};
-pub use settings::{SettingRules, check_live_setting, live_settings};
+pub use monitoring::{
+    AlertOptions, FlagValue, Monitor, NodeFacts, ReadChunkLayout, parse_outside_url,
+};
+pub use settings::SettingRules;

@@ -1,17 +1,15 @@
 //! Synod's own Settings service: the settings that all members share.
 //!
-//! Most are flags of `synod start`, which the node's program knows and checks. Those that this crate follows while it runs are here.
+//! The node's program declares them, and checks their values. This service adds the checks that depend on the cluster's state.
 //!
 //! # Invariants
 //! No response, error or line of the audit log has the value of a secret.
 
-use crate::limits::{ALERT_AFTER_SECONDS_DEFAULT, SETTING_BYTES_MAX};
-use crate::monitoring::{Monitor, parse_outside_url};
+use crate::limits::SETTING_BYTES_MAX;
+use crate::monitoring::Monitor;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use synod_access::{
-    Access, AuditResult, Decision, Failure, Feature, FirstState, UPGRADE_AFTER_HOURS, UpgradeDelay,
-};
+use synod_access::{Access, AuditResult, Decision, Failure, Feature, FirstState};
 use synod_api::synod::cluster::v1 as pb;
 use synod_catalog::{Settings, Skipped};
 use synod_consensus::GroupId;
@@ -21,16 +19,11 @@ use synod_service::errors::{failure, not_here};
 use synod_service::{Call, ServiceBase, header};
 use tonic::{Code, Request, Response, Status};
 
-pub(crate) const ALERT_WEBHOOK: &str = "alert-webhook";
-pub(crate) const ALERT_AFTER_SECONDS: &str = "alert-after-seconds";
-pub(crate) const HEARTBEAT_URL: &str = "heartbeat-url";
-pub(crate) const PROBE_PORTS: &str = "probe-ports";
-
-/// The service of files reads it at each sweep.
-const UPLOAD_EXPIRY_DAYS: &str = "files-upload-expiry-days";
-
 /// The settings whose hosts the CA for clients must permit.
 const CERTIFIED: [&str; 2] = ["cert-hosts", "service-name"];
+
+/// The setting that lets clients connect without a certificate.
+const WAIVER: &str = "without-client-certs";
 
 /// What the node's program knows of settings. The service finds it among the extensions of its frontend.
 #[derive(Clone, Debug)]
@@ -41,69 +34,8 @@ pub struct SettingRules {
     pub check_name: fn(&str) -> Result<(), String>,
     /// Says what is wrong with a new value for a name, whatever the other settings are.
     pub check_value: fn(&str, &str) -> Result<(), String>,
-    /// Says why no node could start with these flags, if that is so.
-    pub check_flags: fn(&Settings) -> Result<(), String>,
-}
-
-/// The settings that are no flags. They need no restart.
-#[must_use]
-pub fn live_settings() -> Vec<pb::Setting> {
-    let setting = |name: &str, default: &str, description: &str| pb::Setting {
-        name: name.to_owned(),
-        default_value: default.to_owned(),
-        description: description.to_owned(),
-        is_secret: [ALERT_WEBHOOK, HEARTBEAT_URL].contains(&name),
-        ..pb::Setting::default()
-    };
-    vec![
-        setting(
-            ALERT_AFTER_SECONDS,
-            &ALERT_AFTER_SECONDS_DEFAULT.to_string(),
-            "How long a finding must last before the webhook and the history get it",
-        ),
-        setting(ALERT_WEBHOOK, "", "URL that gets each lasting finding and its end"),
-        setting(Skipped::BUCKETS, "", "Buckets whose objects no backup saves, separated by commas"),
-        setting(Skipped::TOPICS, "", "Topics whose messages no backup saves, separated by commas"),
-        setting(
-            UPLOAD_EXPIRY_DAYS,
-            "7",
-            "Days without a new part after which a multipart upload is aborted, or `never`",
-        ),
-        setting(HEARTBEAT_URL, "", "URL that is called each minute while there is a majority"),
-        setting(PROBE_PORTS, "true", "Whether members try each other's ports for clients"),
-        setting(
-            UPGRADE_AFTER_HOURS,
-            &UpgradeDelay::DEFAULT_HOURS.to_string(),
-            "How long all members must run a new release before the cluster's version is raised; `never` holds it",
-        ),
-    ]
-}
-
-/// Checks a value for one of [`live_settings`].
-///
-/// # Errors
-/// What is wrong with it. The text does not quote it.
-pub fn check_live_setting(name: &str, value: &str) -> Result<(), String> {
-    let expected = match name {
-        ALERT_WEBHOOK | HEARTBEAT_URL => return parse_outside_url(value).map(drop),
-        ALERT_AFTER_SECONDS if !matches!(value.parse::<u32>(), Ok(1..=86_400)) => {
-            "a number from 1 to 86400"
-        }
-        UPLOAD_EXPIRY_DAYS
-            if value != "never" && !matches!(value.parse::<u32>(), Ok(1..=36_500)) =>
-        {
-            "a number from 1 to 36500, or never"
-        }
-        Skipped::BUCKETS | Skipped::TOPICS if !Skipped::is_list(value) => {
-            "whole names, separated by commas"
-        }
-        PROBE_PORTS if value.parse::<bool>().is_err() => "true or false",
-        UPGRADE_AFTER_HOURS if UpgradeDelay::parse(value).is_none() => {
-            "a number of hours, or never"
-        }
-        _ => return Ok(()),
-    };
-    Err(format!("write {expected}"))
+    /// Says which values do not fit each other, if any.
+    pub check_together: fn(&Settings) -> Result<(), String>,
 }
 
 /// The settings that are no secrets, by this member's replica of group 0.
@@ -112,7 +44,7 @@ pub(crate) fn shared_settings(node: &Access) -> Result<Settings, Failure> {
 }
 
 /// The same with the secret ones.
-pub(crate) fn local_settings(node: &Access) -> Result<Settings, Failure> {
+fn local_settings(node: &Access) -> Result<Settings, Failure> {
     let meta = node.in_group(GroupId::META).reader_now()?;
     let mut settings = shared_settings(node)?;
     settings.0.extend(Settings::read_secrets(&meta).map_err(unreadable)?.0);
@@ -157,7 +89,7 @@ impl SettingCalls {
         let known = rules.known.iter().find(|it| it.name == name).expect("the name was checked");
         let refusal = |why: String| invalid(&format!("{name} stays as it is: {why}"));
         if let Some(value) = value {
-            check_form(value).and_then(|()| check_live_setting(name, value)).map_err(refusal)?;
+            check_form(value).map_err(refusal)?;
             (rules.check_value)(name, value).map_err(refusal)?;
             let skips_data = [Skipped::BUCKETS, Skipped::TOPICS].contains(&name);
             if skips_data && !call.access.status().supports(Feature::SkippedInBackups) {
@@ -165,22 +97,21 @@ impl SettingCalls {
                 return Err(refusal(why.to_owned()));
             }
             if CERTIFIED.contains(&name) {
-                // Otherwise the CA would be blamed for what is no host at all.
-                let alone = Settings::of_lines([format!("{name}={value}")]);
-                (rules.check_flags)(&alone).map_err(refusal)?;
                 self.check_certified(name, value).await?.map_err(refusal)?;
             }
+            if name == WAIVER && !requires_login(call).await? {
+                let why = "anyone who can connect could then read and write the data. Run `synod auth enable` first";
+                return Err(refusal(why.to_owned()));
+            }
         }
-        let is_flag = live_settings().iter().all(|setting| setting.name != name);
         let decide = |meta: &Reader| {
             let mut settings = Settings::read(meta).map_err(unreadable)?;
             match value {
                 Some(value) => settings.0.insert(name.to_owned(), value.to_owned()),
                 None => settings.0.remove(name),
             };
-            let checked = if is_flag { (rules.check_flags)(&settings) } else { Ok(()) };
             let change = Settings::change(name, value, known.is_secret, meta.revision());
-            Ok(match checked {
+            Ok(match (rules.check_together)(&settings) {
                 Ok(()) => Decision::Propose(change, Ok(())),
                 refused => Decision::Done(refused),
             })
@@ -191,7 +122,7 @@ impl SettingCalls {
 
     /// The inner error says why no certificate can have one of the hosts.
     async fn check_certified(&self, name: &str, hosts: &str) -> Result<Result<(), String>, Status> {
-        let Some(setup) = &self.setup else {
+        let Some(setup) = self.setup.as_ref().filter(|it| it.has_builtin_ca()) else {
             let own = "this cluster has no built-in CA: add the hosts to your own certificates";
             return Ok(if name == CERTIFIED[0] { Err(own.to_owned()) } else { Ok(()) });
         };
@@ -241,6 +172,10 @@ impl pb::settings_server::Settings for SettingCalls {
         let header = Some(header::without_revision(&call));
         Ok(Response::new(pb::ChangeSettingResponse { header, setting }))
     }
+}
+
+async fn requires_login(call: &Call) -> Result<bool, Status> {
+    call.access.as_node().read_accounts(|it| it.settings().enabled).await.map_err(failure)
 }
 
 /// An unknown name may be a mistyped one of a secret, or the secret itself.

@@ -12,6 +12,7 @@ use synod_node::{ClusterId, FirstMember};
 
 /// The setting with the services that sagas may call.
 const SAGA_URLS: &str = "saga-urls";
+const ALERT_URLS: [&str; 2] = ["alert-webhook", "heartbeat-url"];
 
 /// The addresses that a new cluster inherits. The original may still use them, so only a live cluster does.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -42,7 +43,10 @@ impl ClusterRestore<'_> {
         let has_setting = settings_of(self.backup.manifest()).get(SAGA_URLS).is_some();
         OutsideAddresses {
             of_sagas: (has_setting || self.configures_saved_saga_urls) && self.saga_urls.is_none(),
-            of_alerts: self.secrets.settings().next().is_some(),
+            of_alerts: self
+                .secrets
+                .settings()
+                .any(|(key, _)| ALERT_URLS.iter().any(|name| key.ends_with(name.as_bytes()))),
         }
     }
 
