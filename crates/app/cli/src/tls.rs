@@ -53,6 +53,15 @@ impl TlsFlags {
         Self { insecure_skip_tls_verify: true, ..Self::default() }
     }
 
+    /// The same flags with the client certificate of `others`, or else with this one.
+    #[must_use]
+    pub fn presenting(self, others: &Self, certificate: PathBuf, key: PathBuf) -> Self {
+        match others.cert.is_some() || others.key.is_some() {
+            true => Self { cert: others.cert.clone(), key: others.key.clone(), ..self },
+            false => Self { cert: Some(certificate), key: Some(key), ..self },
+        }
+    }
+
     /// Takes the CA of a profile, unless a flag says whom to trust.
     pub(crate) fn default_to(&mut self, authority: PathBuf) {
         if !self.insecure_skip_tls_verify {

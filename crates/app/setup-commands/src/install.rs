@@ -28,7 +28,7 @@ pub(crate) fn configure(machine: &Machine, authorities: &str) -> Result<(), Prob
     create_directory(&directories.public(), PUBLIC_DIRECTORY_MODE)?;
     write(&directories.ca_file(), authorities, PUBLIC)?;
     write(&directories.public().join(ENDPOINTS_FILE), &(machine.plan.client_url() + "\n"), PUBLIC)?;
-    write(&directories.profile(), &profile(), PUBLIC)?;
+    write(&directories.profile(), &profile(machine), PUBLIC)?;
     write(&directories.config_file(), &machine.config, CONFIG_MODE)?;
     let Some(account) = directories.service_account() else { return Ok(()) };
     hand_over(machine, account)?;
@@ -67,11 +67,19 @@ pub(crate) fn save_password(directories: &Directories, password: &str) -> Result
     change_owner(&directories.password_file(), operator.filter(|_| is_superuser()), None)
 }
 
-fn profile() -> String {
+fn profile(machine: &Machine) -> String {
+    let cluster = format!(
+        "endpoints-file = \"{PUBLIC_DIRECTORY}/{ENDPOINTS_FILE}\"\n\
+         cacert = \"{PUBLIC_DIRECTORY}/{CA_FILE}\"\n"
+    );
+    if machine.flags.certificates.is_some() {
+        return format!(
+            "# For commands without --endpoints. Add --cert and --key, or --user.\n{cluster}"
+        );
+    }
     format!(
         "# For commands without --endpoints. They ask for the password if they cannot read its file.\n\
-         endpoints-file = \"{PUBLIC_DIRECTORY}/{ENDPOINTS_FILE}\"\n\
-         cacert = \"{PUBLIC_DIRECTORY}/{CA_FILE}\"\n\
+         {cluster}\
          user = \"{ROOT}\"\n\
          password-file = \"{PASSWORD_FILE}\"\n"
     )

@@ -18,6 +18,8 @@ use synod_cli::tls::TlsFlags;
 use synod_client_commands::ca;
 use synod_server::check_ports;
 use synod_text::quote;
+use tokio::net::TcpStream;
+use tokio::time::timeout;
 
 const UNIT: &str = "synod.service";
 
@@ -29,6 +31,8 @@ const LOG_FILE: &str = "synod.log";
 
 /// A node needs only group 0 to respond, which is small. After this time, something keeps it from its peers.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
+
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -123,10 +127,8 @@ async fn await_serving(
     process: &mut Process,
     global: &Global,
 ) -> Result<(), Problem> {
-    let tls = TlsFlags::trusting(Some(machine.directories.ca_file()));
-    let node = Cluster::new(&anonymous(global, &machine.plan.client_url(), tls))?;
     let deadline = Instant::now() + START_TIMEOUT;
-    while let Err(problem) = ca::trusted(&node).await {
+    while let Err(problem) = try_node(machine, global).await {
         let what = match process.failure(machine) {
             Some(why) => format!("the node has stopped ({why})"),
             None if Instant::now() < deadline => {
@@ -145,6 +147,21 @@ async fn await_serving(
         )));
     }
     Ok(())
+}
+
+async fn try_node(machine: &Machine, global: &Global) -> Result<(), Problem> {
+    let tls = TlsFlags::trusting(Some(machine.directories.ca_file()));
+    if machine.flags.certificates.is_none() {
+        let node = Cluster::new(&anonymous(global, &machine.plan.client_url(), tls))?;
+        return ca::trusted(&node).await.map(drop);
+    }
+    // A request may need a client certificate. The node answers a handshake only once it serves.
+    let (tls, address) = (tls.load()?.expect("a CA is named"), machine.client_address());
+    let handshake = async {
+        let socket = TcpStream::connect(&address).await.map_err(incomplete)?;
+        tls.connect(&address, socket).await.map(drop).map_err(incomplete)
+    };
+    timeout(HANDSHAKE_TIMEOUT, handshake).await.map_err(|_| incomplete("it does not respond"))?
 }
 
 impl Process {

@@ -5,7 +5,7 @@
 //! - Flags, directories and ports are checked before the first file is written.
 //! - A directory with data, and an existing configuration, are never changed.
 //! - An interrupted `init` or `join` can be repeated.
-//! - A token's secret goes only to a server whose certificate the token's CA has signed.
+//! - A token's secret goes only to a server whose certificate the token's CA has signed, or a CA of `--certs`.
 //!
 //! # Tests
 //! `tests/cluster/test_setup.py` and `tests/docs/test_production.py` of the system tests run the commands.
@@ -23,11 +23,13 @@ mod install;
 pub mod join;
 mod launch;
 mod machine;
+mod own_certificates;
 mod progress;
 pub mod restore;
 mod summary;
 
 pub use machine::{Machine, MachineFlags};
+pub use own_certificates::OwnCertificates;
 pub use summary::{Summary, TOKEN_LIFETIME};
 
 use std::fmt::Display;

@@ -1,7 +1,8 @@
 //! Turns the flags into a node's configuration, and checks it. Writes nothing.
 
 use crate::directories::{Directories, PUBLIC_DIRECTORY};
-use crate::{address, progress};
+use crate::own_certificates::CLIENT_AUTHORITIES_FLAG;
+use crate::{OwnCertificates, address, progress};
 use clap::Args;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -72,6 +73,10 @@ pub struct MachineFlags {
     /// Only write the files; you run `synod start --config`
     #[arg(long)]
     pub no_start: bool,
+
+    /// The operator's certificates, instead of those of the built-in CAs.
+    #[arg(skip)]
+    pub certificates: Option<OwnCertificates>,
 }
 
 /// The flags that `init` and `join` share.
@@ -130,11 +135,16 @@ impl Machine {
         shared: &[String],
     ) -> Result<Self, Problem> {
         let host = flags.address.clone().map_or_else(address::own, Ok)?;
-        let defaults = defaults(&name.unwrap_or_else(host_name), &directories.data, &host);
+        let mut defaults = defaults(&name.unwrap_or_else(host_name), &directories.data, &host);
+        defaults.extend(match &flags.certificates {
+            Some(certificates) => certificates.settings(),
+            None => vec!["builtin-ca=true".to_owned(), format!("publish-dir={PUBLIC_DIRECTORY}")],
+        });
         let disks =
             (!flags.disk.is_empty()).then(|| format!("files-disks={}", flags.disk.join(",")));
         let all = defaults.iter().chain(shared).chain(&flags.set).chain(&disks);
-        let settings: BTreeMap<_, _> = all.filter_map(|it| it.split_once('=')).collect();
+        let mut settings: BTreeMap<_, _> = all.filter_map(|it| it.split_once('=')).collect();
+        settings.retain(|key, value| (*key, *value) != (CLIENT_AUTHORITIES_FLAG, ""));
         let lines = settings.into_iter().map(|(key, value)| settings_file::line(key, value));
         let config = format!("{HEADING}{}", lines.collect::<String>());
         let flags = MachineFlags { address: Some(host), ..flags.clone() };
@@ -144,6 +154,9 @@ impl Machine {
                 "{text}. Here, write that as --set FLAG=URL, or correct --address"
             ))
         })?;
+        if machine.flags.certificates.is_some() {
+            machine.plan.check_certificates().map_err(Problem::Usage)?;
+        }
         Ok(machine)
     }
 
@@ -214,8 +227,6 @@ fn defaults(name: &str, data_directory: &Path, host: &str) -> Vec<String> {
     let mut settings = vec![
         format!("name={name}"),
         format!("data-dir={}", data_directory.display()),
-        "builtin-ca=true".to_owned(),
-        format!("publish-dir={PUBLIC_DIRECTORY}"),
         format!("listen-metrics-urls={METRICS_URL}"),
     ];
     // Debian resolves a machine's own name to a loopback address.
@@ -259,6 +270,8 @@ pub(crate) fn parse_setting(text: &str) -> Result<String, String> {
     if FIXED.contains(&key) {
         return Err(format!("this command decides on `{key}` itself; see its flags"));
     }
-    config_file::check_setting(key, value)?;
+    if (key, value) != (CLIENT_AUTHORITIES_FLAG, "") {
+        config_file::check_setting(key, value)?;
+    }
     Ok(format!("{key}={value}"))
 }

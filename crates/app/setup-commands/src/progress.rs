@@ -56,14 +56,17 @@ impl Task {
         )))
     }
 
-    /// Creates the data directory with the marker, and `pki/`.
+    /// Whether an earlier run was interrupted.
+    pub(crate) fn has_begun(self, directories: &Directories) -> bool {
+        self.marker(directories).exists()
+    }
+
+    /// Creates the data directory with the marker.
     pub(crate) fn begin(self, directories: &Directories) -> Result<(), Problem> {
         create_directory(&directories.data, PRIVATE_DIRECTORY)?;
         let marker = self.marker(directories);
         let created = File::create(&marker).and_then(|_| File::open(&directories.data)?.sync_all());
-        created
-            .map_err(|error| incomplete(format!("cannot create {}: {error}", marker.display())))?;
-        create_directory(directories.pki().path(), PRIVATE_DIRECTORY)
+        created.map_err(|error| incomplete(format!("cannot create {}: {error}", marker.display())))
     }
 
     /// Removes the marker.

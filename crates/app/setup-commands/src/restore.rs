@@ -63,8 +63,8 @@ impl SavedSetup {
 pub struct RestoredMachine {
     /// The machine.
     pub machine: Machine,
-    /// The CAs and settings of the new cluster.
-    pub record: ClusterRecord,
+    /// The CAs and settings of the new cluster; `None` if the operator brings the certificates.
+    pub record: Option<ClusterRecord>,
     keeps_ca: bool,
 }
 
@@ -86,7 +86,15 @@ impl RestoredMachine {
         record.settings.retain(|setting| !setting.starts_with("consensus="));
         let machine = machine.with_shared(&record.settings);
         let machine = machine.map_err(|problem| Problem::Refused(problem.reason().to_owned()))?;
-        Ok(Self { machine, record, keeps_ca })
+        Ok(Self { machine, record: Some(record), keeps_ca })
+    }
+
+    /// For a machine that has the operator's certificates.
+    ///
+    /// # Errors
+    /// Its flags do not fit each other.
+    pub fn with_own_certificates(machine: &Machine) -> Result<Self, Problem> {
+        Ok(Self { machine: machine.with_shared(&[])?, record: None, keeps_ca: true })
     }
 
     /// Writes `pki/`, the configuration and the profile, and starts the node unless `--no-start` is set. The caller must have
@@ -98,10 +106,18 @@ impl RestoredMachine {
     ) -> Pin<Box<dyn Future<Output = Result<Summary, Problem>> + 'a>> {
         let Self { machine, record, keeps_ca } = self;
         Box::pin(async move {
-            let pki = machine.directories.pki();
-            install::create_directory(pki.path(), PRIVATE_DIRECTORY)?;
-            pki.save_mirror(record).map_err(incomplete)?;
-            install::configure(machine, &record.trusted(Port::Clients).concat())?;
+            let authorities = match (record, &machine.flags.certificates) {
+                (Some(record), _) => {
+                    let pki = machine.directories.pki();
+                    install::create_directory(pki.path(), PRIVATE_DIRECTORY)?;
+                    pki.save_mirror(record).map_err(incomplete)?;
+                    record.trusted(Port::Clients).concat()
+                }
+                (None, own) => {
+                    own.as_ref().expect("it has the operator's certificates").authorities()?
+                }
+            };
+            install::configure(machine, &authorities)?;
             let mut summary = launch(machine, global).await?;
             if !keeps_ca {
                 summary.advise(format!(
@@ -109,6 +125,9 @@ impl RestoredMachine {
                      have new addresses too, permit them first with `synod ca rotate --names`, and invite them anew.",
                     machine.client_host()
                 ));
+            }
+            if record.is_none() {
+                summary.advise("Each other machine needs certificates of its own: give `synod join` their directory with --certs.");
             }
             summary.advise("Root's password is the old one.");
             Ok(summary)

@@ -23,7 +23,7 @@ use synod_consensus::Protocol;
 use synod_mvcc::{RevisionPolicy, RevisionSkip};
 use synod_node::limits::VOTERS_MAX;
 use synod_restore::{Backups, Error, Notice, Only, Reporter, Skips, Source, parse_znode_path};
-use synod_setup_commands::MachineFlags;
+use synod_setup_commands::{MachineFlags, OwnCertificates};
 use synod_transfer_commands::brokers::BrokerFlags;
 
 /// The exit code of a restore that has ended, but has left something out.
@@ -92,11 +92,12 @@ clients can continue their watches with --bump-revision 0:
   synod backup restore /var/lib/etcd --name n1 --bump-revision 0";
 
 /// The flags that have no meaning for a running cluster.
-const OF_NEW_CLUSTER: [&str; 17] = [
+const OF_NEW_CLUSTER: [&str; 18] = [
     "live",
     "nodes",
     "disk",
     "new_cas",
+    "certs",
     "address",
     "set",
     "no_start",
@@ -217,6 +218,11 @@ pub struct Restore {
     /// Set this machine up as `synod init` does, with new CAs. A backup without encryption has none
     #[arg(long, conflicts_with = "initial_advertise_peer_urls")]
     new_cas: bool,
+    /// Set this machine up with your own certificates: the directory with its server.pem, server.key, ca.pem, peer.pem, peer.key
+    /// and peer-ca.pem. Clients need a certificate, unless you add --set trusted-ca-file=
+    #[arg(long, value_name = "DIRECTORY", value_parser = OwnCertificates::parse)]
+    #[arg(conflicts_with_all = ["new_cas", "initial_advertise_peer_urls"])]
+    certs: Option<OwnCertificates>,
     /// Whether the new cluster takes the original's place. It then sends its alerts, continues its sagas, and backs up to the
     /// store that it came from [default: ask on a terminal, else false]
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true)]
@@ -234,9 +240,9 @@ pub struct Restore {
     mark_compacted: Option<bool>,
     /// Size of the cluster; the printed token admits the other nodes [default: 3, or 5 if the original kept five copies]
     #[arg(long, value_name = "COUNT", value_parser = value_parser!(u32).range(1..=VOTERS_MAX as i64))]
-    #[arg(help_heading = "Options for a cluster of `synod init`")]
+    #[arg(help_heading = "Options for setting this machine up")]
     nodes: Option<u32>,
-    #[command(flatten, next_help_heading = "Options for a cluster of `synod init`")]
+    #[command(flatten, next_help_heading = "Options for setting this machine up")]
     machine: MachineFlags,
     #[command(flatten, next_help_heading = "Options for --topic")]
     brokers: BrokerFlags,

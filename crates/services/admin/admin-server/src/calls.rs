@@ -44,7 +44,7 @@ pub fn add_calls(
         monitor: monitor.clone(),
         setup: extensions.get().cloned(),
     };
-    let setup = Setup { base: base.clone(), builtin: extensions.get().cloned() };
+    let setup = Setup { base: base.clone(), cluster: extensions.get().cloned() };
     routes
         .add_service(limited!(base, AccessServer, Access(base.clone())))
         .add_service(limited!(base, BroadcastsServer, Broadcasts(base.clone())))

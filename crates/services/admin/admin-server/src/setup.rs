@@ -12,25 +12,34 @@ use tonic::{Code, Request, Response, Status};
 /// The service.
 pub(crate) struct Setup {
     pub(crate) base: ServiceBase,
-    /// Only the cluster's own port of a node with `--builtin-ca` has it.
-    pub(crate) builtin: Option<synod_setup::Setup>,
+    /// Only the cluster's own port has it, on a node with signed certificates.
+    pub(crate) cluster: Option<synod_setup::Setup>,
 }
 
 impl Setup {
     fn builtin(&self) -> Result<&synod_setup::Setup, Status> {
         let text =
             "this port has no built-in CA: only a cluster that `synod init` has created has one";
-        self.builtin.as_ref().ok_or_else(|| refused(text))
+        self.cluster.as_ref().filter(|it| it.has_builtin_ca()).ok_or_else(|| refused(text))
     }
 
-    /// Without authentication every client counts as an administrator, and could get the CAs' keys by joining.
-    async fn for_administrator(&self, call: &Call) -> Result<&synod_setup::Setup, Status> {
-        let is_enabled = call.access.as_node().read_accounts(|it| it.settings().enabled).await;
-        call.require_root().await?;
-        let setup = self.builtin()?;
-        let open = || refused("only administrators may do this: run `synod auth enable` first");
-        is_enabled.map_err(failure)?.then_some(setup).ok_or_else(open)
+    fn with_tokens(&self) -> Result<&synod_setup::Setup, Status> {
+        let text = "this port has no join tokens: they need the cluster's own port, and signed certificates for \
+                    clients and peers. Without those, use `synod member add`";
+        self.cluster.as_ref().ok_or_else(|| refused(text))
     }
+}
+
+/// Without authentication every client counts as an administrator, and could get the CAs' keys and the master key by joining.
+async fn for_administrator<'a>(
+    call: &Call,
+    setup: Result<&'a synod_setup::Setup, Status>,
+) -> Result<&'a synod_setup::Setup, Status> {
+    let is_enabled = call.access.as_node().read_accounts(|it| it.settings().enabled).await;
+    call.require_root().await?;
+    let setup = setup?;
+    let open = || refused("only administrators may do this: run `synod auth enable` first");
+    is_enabled.map_err(failure)?.then_some(setup).ok_or_else(open)
 }
 
 #[tonic::async_trait]
@@ -59,7 +68,7 @@ impl pb::setup_server::Setup for Setup {
         request: Request<pb::RotateRequest>,
     ) -> Result<Response<pb::StatusResponse>, Status> {
         let (call, pb::RotateRequest { names }) = self.base.admit(request)?;
-        let setup = self.for_administrator(&call).await?;
+        let setup = for_administrator(&call, self.builtin()).await?;
         response(&call, setup.rotate(constraints(&names).map_err(status_of)?).await)
     }
 
@@ -68,7 +77,7 @@ impl pb::setup_server::Setup for Setup {
         request: Request<pb::FinishRotationRequest>,
     ) -> Result<Response<pb::StatusResponse>, Status> {
         let (call, pb::FinishRotationRequest {}) = self.base.admit(request)?;
-        response(&call, self.for_administrator(&call).await?.finish_rotation().await)
+        response(&call, for_administrator(&call, self.builtin()).await?.finish_rotation().await)
     }
 
     async fn invite(
@@ -79,7 +88,7 @@ impl pb::setup_server::Setup for Setup {
             self.base.admit(request)?;
         let invitation =
             Invitation { uses, lifetime: Duration::from_secs(lifetime_seconds), is_learner };
-        let setup = self.for_administrator(&call).await?;
+        let setup = for_administrator(&call, self.with_tokens()).await?;
         let token = setup.invite(invitation, call.access.user().unwrap_or_default()).await;
         let token = token.map_err(status_of)?.to_string();
         Ok(Response::new(pb::InviteResponse {
@@ -96,7 +105,7 @@ impl pb::setup_server::Setup for Setup {
         let pb::EnrollRequest { secret, name, peer_url, client_host, public_key } = request;
         let request =
             Enrollment { secret, name, peer_url, client_host, public_key: public_key.into() };
-        let enrolled = self.builtin()?.enroll(&request).await;
+        let enrolled = self.with_tokens()?.enroll(&request).await;
         let enrolled = enrolled.inspect_err(|it| call.access.log_refusal(it)).map_err(status_of)?;
         call.access.log_change(AuditResult::Done).await;
         Ok(Response::new(pb::EnrollResponse {

@@ -1,4 +1,5 @@
-//! The built-in CAs of a cluster that `synod init` has created: certificates, their renewal and rotation, and join tokens.
+//! The built-in CAs of a cluster that `synod init` has created: certificates, their renewal and rotation. Join tokens
+//! also serve clusters whose certificates the operator signs.
 //!
 //! Group 0 has the [`ClusterRecord`], with one CA for clients and one for peers. Each member's [`Renewer`] mirrors it into the
 //! [`Pki`] directory, and signs the member's own certificates from there. [`Setup`] carries out the requests of operators and of
@@ -35,7 +36,9 @@ pub use names::{NameConstraints, Subtree};
 pub use pki::{Hosts, Moment, Pki, Port};
 pub use records::CLUSTER_KEY;
 pub use renewer::{CA_FILE, ENDPOINTS_FILE, Renewer, RenewerOptions};
-pub use requests::{CaStatus, Enrolled, Enrollment, FilesKeys, Setup, invite_before_first_start};
+pub use requests::{
+    CaStatus, Enrolled, Enrollment, FilesKeys, Setup, Signer, invite_before_first_start,
+};
 pub use token::{Invitation, JoinToken, Tokens};
 
 fn sha256(bytes: &[u8]) -> String {

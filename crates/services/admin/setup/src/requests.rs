@@ -9,7 +9,7 @@ use synod_catalog::Settings;
 use synod_consensus::Protocol;
 use synod_tls::host_of;
 
-/// The built-in CAs, through one member.
+/// The join tokens and the built-in CAs, through one member.
 #[derive(Clone, Debug)]
 pub struct Setup {
     /// The node's own access to group 0.
@@ -22,10 +22,27 @@ pub struct Setup {
     pub consensus: Protocol,
     /// What this member passes on to new ones.
     pub files_keys: FilesKeys,
+    /// Who signs the certificates of a new member.
+    pub signer: Signer,
+}
+
+/// Who signs the certificates of a cluster.
+#[derive(Clone)]
+pub enum Signer {
+    /// Its built-in CAs.
+    Builtin,
+    /// The operator's CAs. A new member gets these flags of the member that admits it, each as `KEY=VALUE`.
+    Operator(Vec<String>),
+}
+
+impl fmt::Debug for Signer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(if matches!(self, Self::Builtin) { "Builtin" } else { "Operator" })
+    }
 }
 
 /// The master keys of encrypted objects, in the form of their file; empty if there are none.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub struct FilesKeys(pub String);
 
 impl fmt::Debug for FilesKeys {
@@ -57,8 +74,8 @@ pub struct Enrollment {
     pub public_key: Vec<u8>,
 }
 
-/// What a new machine needs to start its node.
-#[derive(Debug)]
+/// What a new machine needs to start its node. It has no certificates if the operator signs them.
+#[derive(Debug, Default)]
 pub struct Enrolled {
     /// For its client ports, as PEM.
     pub client_certificate: String,
@@ -77,6 +94,12 @@ pub struct Enrolled {
 }
 
 impl Setup {
+    /// Whether the cluster has CAs of its own. Without them, it only has tokens.
+    #[must_use]
+    pub fn has_builtin_ca(&self) -> bool {
+        matches!(self.signer, Signer::Builtin)
+    }
+
     /// Reads the newest state.
     ///
     /// # Errors
@@ -118,7 +141,11 @@ impl Setup {
     /// # Errors
     /// It exceeds a limit.
     pub async fn invite(&self, invitation: Invitation, owner: &str) -> Result<JoinToken, Error> {
-        issue(&self.meta, None, invitation, owner, &self.client_address).await
+        let fingerprint = |records: &mut Records| match self.signer {
+            Signer::Builtin => Ok(Some(records.cluster()?.signing(Port::Clients).fingerprint())),
+            Signer::Operator(_) => Ok(None),
+        };
+        issue(&self.meta, fingerprint, invitation, owner, &self.client_address).await
     }
 
     /// Whether a user of this name has created one of the tokens.
@@ -142,7 +169,7 @@ impl Setup {
         Records::update(&self.meta, revoke).await
     }
 
-    /// Adds a member, unless one is expected at its peer URL, and signs its first certificates. Can be repeated.
+    /// Adds a member, unless one is expected at its peer URL, and lets the built-in CAs sign its first certificates. Can be repeated.
     ///
     /// # Errors
     /// The token is not valid, the name or URL is taken, or the CA may not sign for the host.
@@ -156,7 +183,13 @@ impl Setup {
             // First, so that a stranger learns nothing about the members.
             let is_learner = records.tokens.redeem(&request.secret, &machine, is_root, now)?;
             check_is_new(request, &self.meta.members())?;
-            Ok((is_learner, self.sign(records.cluster()?, request, now)?))
+            let signed = match &self.signer {
+                Signer::Builtin => sign(records.cluster()?, request, now)?,
+                Signer::Operator(flags) => {
+                    Enrolled { settings: flags.clone(), ..Enrolled::default() }
+                }
+            };
+            Ok((is_learner, signed))
         };
         let (learner, _) = Records::update(&self.meta, redeem).await?;
         if !self.meta.members().iter().any(|member| member.peer_urls.contains(&request.peer_url)) {
@@ -164,34 +197,19 @@ impl Setup {
             self.meta.change_members(MemberChange::Add { peer_urls, learner }).await?;
         }
         // A rotation waits for the new member only from now on, and may have dropped the CA that signed above.
-        Ok(Records::update(&self.meta, redeem).await?.1)
+        self.complete(Records::update(&self.meta, redeem).await?.1)
     }
 
-    fn sign(
-        &self,
-        record: &ClusterRecord,
-        request: &Enrollment,
-        now: u64,
-    ) -> Result<Enrolled, Error> {
-        let Enrollment { client_host, peer_url, public_key, .. } = request;
-        if let Some(names) = record.constraints_against(client_host) {
-            return Err(Error::Refused(format!(
-                "the cluster's CA may not sign for {client_host}, only for {names}: choose another \
-                 --address, or permit this one with `synod ca rotate --names`"
-            )));
-        }
-        let sign = |port, host: &str| record.signing(port).sign(public_key, &[host.into()], now);
-        let own = [format!("consensus={}", self.consensus), format!("join={}", self.peer_address)];
+    /// Adds what every new member gets, whoever signs its certificates.
+    fn complete(&self, mut enrolled: Enrolled) -> Result<Enrolled, Error> {
+        enrolled.settings.push(format!("consensus={}", self.consensus));
+        enrolled.settings.push(format!("join={}", self.peer_address));
+        let stored = Settings::read(&self.meta.reader_now()?);
+        let stored = stored.map_err(|error| Error::Refused(error.to_string()))?;
         Ok(Enrolled {
-            client_certificate: sign(Port::Clients, client_host)?,
-            peer_certificate: sign(Port::Peers, host_of(peer_url))?,
-            client_authorities: record.trusted(Port::Clients).concat(),
-            peer_authorities: record.trusted(Port::Peers).concat(),
-            settings: record.settings.iter().cloned().chain(own).collect(),
-            shared_settings: Settings::read(&self.meta.reader_now()?)
-                .map_err(|error| Error::Refused(error.to_string()))?
-                .lines(),
+            shared_settings: stored.lines(),
             files_keys: self.files_keys.clone(),
+            ..enrolled
         })
     }
 
@@ -201,25 +219,44 @@ impl Setup {
     }
 }
 
-/// Creates a token in a restored cluster, whose member will store `record` at its first start, and then serve clients at
-/// `client_address`. `meta` is that member's access to group 0.
+fn sign(record: &ClusterRecord, request: &Enrollment, now: u64) -> Result<Enrolled, Error> {
+    let Enrollment { client_host, peer_url, public_key, .. } = request;
+    if let Some(names) = record.constraints_against(client_host) {
+        return Err(Error::Refused(format!(
+            "the cluster's CA may not sign for {client_host}, only for {names}: choose another \
+             --address, or permit this one with `synod ca rotate --names`"
+        )));
+    }
+    let sign = |port, host: &str| record.signing(port).sign(public_key, &[host.into()], now);
+    Ok(Enrolled {
+        client_certificate: sign(Port::Clients, client_host)?,
+        peer_certificate: sign(Port::Peers, host_of(peer_url))?,
+        client_authorities: record.trusted(Port::Clients).concat(),
+        peer_authorities: record.trusted(Port::Peers).concat(),
+        settings: record.settings.clone(),
+        ..Enrolled::default()
+    })
+}
+
+/// Creates a token in a restored cluster, whose member will store the built-in CAs of `record` at its first start, if it
+/// has any, and then serve clients at `client_address`. `meta` is that member's access to group 0.
 ///
 /// # Errors
 /// It exceeds a limit.
 pub async fn invite_before_first_start(
     meta: &Access,
-    record: &ClusterRecord,
+    record: Option<&ClusterRecord>,
     invitation: Invitation,
     owner: &str,
     client_address: &str,
 ) -> Result<JoinToken, Error> {
-    issue(meta, Some(record), invitation, owner, client_address).await
+    let fingerprint = record.map(|record| record.signing(Port::Clients).fingerprint());
+    issue(meta, |_| Ok(fingerprint.clone()), invitation, owner, client_address).await
 }
 
-/// The token names the CA of `unstored`, or else that of the record in group 0.
 async fn issue(
     meta: &Access,
-    unstored: Option<&ClusterRecord>,
+    fingerprint: impl Fn(&mut Records) -> Result<Option<String>, Error>,
     invitation: Invitation,
     owner: &str,
     address: &str,
@@ -228,11 +265,7 @@ async fn issue(
     let now = cluster_seconds(meta).await;
     let add = |records: &mut Records| {
         records.tokens.add(&secret, invitation, owner, now)?;
-        let record = match unstored {
-            Some(record) => record,
-            None => records.cluster()?,
-        };
-        Ok(record.signing(Port::Clients).fingerprint())
+        fingerprint(records)
     };
     let fingerprint = Records::update(meta, add).await?;
     Ok(JoinToken { fingerprint, secret, address: address.to_owned() })

@@ -12,11 +12,12 @@ const PREFIX: &str = "synod1-";
 const FINGERPRINT_BYTES: usize = 32;
 pub(crate) const SECRET_BYTES: usize = 16;
 
-/// `synod1-FINGERPRINT-SECRET@HOST:PORT`.
+/// `synod1-FINGERPRINT-SECRET@HOST:PORT`, or `synod1-SECRET@HOST:PORT`.
 #[derive(Clone, PartialEq, Eq)]
 pub struct JoinToken {
-    /// The [`crate::fingerprint`] of the CA for clients, by which the new machine recognizes the cluster.
-    pub fingerprint: String,
+    /// The [`crate::fingerprint`] of the CA for clients, by which the new machine recognizes the cluster. `None` if the operator
+    /// brings the certificates.
+    pub fingerprint: Option<String>,
     /// What the cluster recognizes the new machine by.
     pub secret: String,
     /// The client address of a member.
@@ -25,7 +26,8 @@ pub struct JoinToken {
 
 impl fmt::Display for JoinToken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{PREFIX}{}-{}@{}", self.fingerprint, self.secret, self.address)
+        let fingerprint = self.fingerprint.as_ref().map(|it| format!("{it}-")).unwrap_or_default();
+        write!(f, "{PREFIX}{fingerprint}{}@{}", self.secret, self.address)
     }
 }
 
@@ -42,15 +44,18 @@ impl FromStr for JoinToken {
 }
 
 fn parse(text: &str) -> Option<JoinToken> {
-    let (fingerprint, rest) = text.strip_prefix(PREFIX)?.split_once('-')?;
-    let (secret, address) = rest.split_once('@')?;
+    let (numbers, address) = text.strip_prefix(PREFIX)?.split_once('@')?;
     address.rsplit_once(':')?.1.parse::<u16>().ok()?;
     let digits = |text: &str, bytes: usize| {
         let is_valid = text.len() == 2 * bytes && text.bytes().all(|it| it.is_ascii_hexdigit());
         is_valid.then(|| text.to_ascii_lowercase())
     };
+    let (fingerprint, secret) = match numbers.split_once('-') {
+        Some((fingerprint, secret)) => (Some(digits(fingerprint, FINGERPRINT_BYTES)?), secret),
+        None => (None, numbers),
+    };
     Some(JoinToken {
-        fingerprint: digits(fingerprint, FINGERPRINT_BYTES)?,
+        fingerprint,
         secret: digits(secret, SECRET_BYTES)?,
         address: address.to_owned(),
     })

@@ -34,6 +34,7 @@ impl Restore {
         global: &Global,
         services: &[&'static Service],
     ) -> Result<Report, Problem> {
+        self.machine.certificates.clone_from(&self.certs);
         let member = self.member_of_flags()?;
         if let Location::Local(path) = &self.source
             && (path.is_file() || has_etcd_member(path))
@@ -49,8 +50,12 @@ impl Restore {
         restore.master_secret =
             self.key_secret_file.as_deref().map(read_master_secret).transpose()?;
         restore.saga_urls = self.machine.saga_urls().map(str::to_owned);
+        if self.certs.is_some() {
+            require_authentication(&restore, "--certs")?;
+            return self.restore_machine(restore, None, global).await;
+        }
         match self.setup(&restore)? {
-            Some(setup) => self.restore_machine(restore, setup, global).await,
+            Some(setup) => self.restore_machine(restore, Some(setup), global).await,
             None => self.restore_directory(restore).await,
         }
     }
@@ -58,10 +63,7 @@ impl Restore {
     /// The CAs with which the machine is set up; `None` if the operator starts the node with flags.
     fn setup(&self, restore: &ClusterRestore<'_>) -> Result<Option<SavedSetup>, Problem> {
         if self.new_cas {
-            if !restore.accounts().map_err(problem)?.settings().enabled {
-                let text = "--new-cas opens the node to the network, but the backup's cluster had no authentication";
-                return Err(Problem::Refused(text.to_owned()));
-            }
+            require_authentication(restore, "--new-cas")?;
             return SavedSetup::generate().map(Some);
         }
         if !self.initial_advertise_peer_urls.is_empty() {
@@ -85,19 +87,22 @@ impl Restore {
         Ok(Report { exit_code: exit_code(&restored), ..report })
     }
 
-    /// Also does what `synod init` does.
+    /// Also does what `synod init` does. Without `setup`, the machine has the operator's certificates.
     async fn restore_machine(
         &mut self,
         mut restore: ClusterRestore<'_>,
-        setup: SavedSetup,
+        setup: Option<SavedSetup>,
         global: &Global,
     ) -> Result<Report, Problem> {
         let mut machine = self.machine.resolve(self.name.clone(), self.data_dir.clone())?;
-        restore.configures_saved_saga_urls = setup.has_saga_urls();
+        restore.configures_saved_saga_urls = setup.as_ref().is_some_and(SavedSetup::has_saga_urls);
         restore.role = self.role(&restore)?;
         let keys = self.provide_files_keys(restore.secrets, machine.files_key_file()?)?;
         self.files_key_file.iter().try_for_each(|file| machine.use_files_keys(file))?;
-        let prepared = RestoredMachine::new(&machine, setup)?;
+        let prepared = match setup {
+            Some(setup) => RestoredMachine::new(&machine, setup)?,
+            None => RestoredMachine::with_own_certificates(&machine)?,
+        };
         let machine = &prepared.machine;
         restore.member = NewMember {
             name: machine.name().to_owned(),
@@ -233,13 +238,13 @@ impl Restore {
     }
 
     fn refuse_machine_flags(&self) -> Result<(), Problem> {
-        if self.new_cas {
-            return Err(Problem::Usage("--new-cas needs a backup of Synod".to_owned()));
+        if self.new_cas || self.certs.is_some() {
+            return Err(Problem::Usage("--new-cas and --certs need a backup of Synod".to_owned()));
         }
         if self.machine.address.is_none() && self.machine.set.is_empty() && self.nodes.is_none() {
             return Ok(());
         }
-        let text = "--nodes, --address and --set need --new-cas or an encrypted backup of a cluster of `synod init`, and exclude --initial-advertise-peer-urls";
+        let text = "--nodes, --address and --set need --certs, --new-cas or an encrypted backup of a cluster of `synod init`, and exclude --initial-advertise-peer-urls";
         Err(Problem::Usage(text.to_owned()))
     }
 
@@ -289,6 +294,15 @@ impl Restore {
             ..Report::default()
         })
     }
+}
+
+fn require_authentication(restore: &ClusterRestore<'_>, flag: &str) -> Result<(), Problem> {
+    if restore.accounts().map_err(problem)?.settings().enabled {
+        return Ok(());
+    }
+    Err(Problem::Refused(format!(
+        "{flag} opens the node to the network, but the backup's cluster had no authentication"
+    )))
 }
 
 fn exit_code(restored: &NewCluster) -> Option<u8> {

@@ -40,11 +40,11 @@ pub enum Schedule {
     Refused(String),
 }
 
-/// The token that admits the other machines to a cluster with built-in CAs.
+/// The token that admits the other machines to a cluster.
 #[derive(Clone, Debug)]
 pub struct Invite {
-    /// The CAs that the member will start with.
-    pub record: ClusterRecord,
+    /// The built-in CAs that the member will start with; `None` if the operator brings the certificates.
+    pub record: Option<ClusterRecord>,
     /// Where it will serve clients, as `HOST:PORT`.
     pub client_address: String,
     /// What the token allows.
@@ -164,7 +164,8 @@ impl ClusterRestore<'_> {
             return Ok(None);
         };
         let token =
-            invite_before_first_start(meta, record, *invitation, ROOT, client_address).await;
+            invite_before_first_start(meta, record.as_ref(), *invitation, ROOT, client_address)
+                .await;
         token.map(Some).map_err(|error| interrupted(&error))
     }
 }
