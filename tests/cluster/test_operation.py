@@ -59,13 +59,17 @@ def test_settings(synod: str, directory: pathlib.Path) -> None:
     assert setting(first, "max-txn-ops")["value"] == "7"
     assert "max-txn-ops" not in (third.directory / "synod.toml").read_text()
     before = first.read("config list")
-    for words, advice in (("max-txn-op 9", "`max-txn-ops`"), ("max-txn-ops many", "--max-txn-ops"),
-                          ("data-dir x", "flag of each node"), ("election-timeout 1", "--election-timeout"),
+    for words, advice in (("max-txn-op 9", "`max-txn-ops`"), ("max-txn-ops many", "whole number"),
+                          ("data-dir x", "flag of each node"), ("election-timeout 1", "in milliseconds"),
                           ("service-name example.org", "may not sign"), ("alert-webhook hunter2", "https://"),
                           ("cors $'a\\nb'", "one line")):
         first.ends(REFUSED, f"synod config set {words}", advice)
     assert first.read("config list") == before
     first.run("synod config set service-name synod.internal; synod config set max-request-bytes 2000")
+    for machine in (first, second, third):
+        eventually(lambda: served_certificate(machine.address, 9000, first.ca_file.read_text(), "synod.internal"))
+    await_findings(first)
+    first.run("synod config set election-timeout 600")
     assert len(await_findings(first, "restart-needed")) >= 1
     second.run("echo 'max-request-bytes = 4000' >> synod.toml")
     first.run("synod cluster restart --pause 0")
@@ -80,7 +84,7 @@ def test_settings(synod: str, directory: pathlib.Path) -> None:
         first.ends(0 if machine is second else REFUSED, put)
     assert first.read("user add-app shop")["AWS_ENDPOINT_URL"] == "https://synod.internal:9000"
     first.ends(0, "synod config unset max-request-bytes", "n2=4000")
-    await_findings(first, "restart-needed", "settings-differ")
+    await_findings(first, "settings-differ")
     audit = "".join(file.read_text() for machine in (first, second, third) for file in machine.data.glob("audit*"))
     assert "name=max-request-bytes value=2000" in audit
     assert "hunter2" not in audit
@@ -100,7 +104,7 @@ def test_a_restart_takes_the_installed_binary(run: Run) -> None:
         for name in cluster.members:
             cluster.launch(name, str(installed))
         cluster.await_ready(*cluster.members)
-        eventually(lambda: cluster.run("config", "set", "max-txn-ops", "7"))
+        eventually(lambda: cluster.run("config", "set", "election-timeout", "600"))
 
         def install(script: str) -> None:
             installed.unlink()

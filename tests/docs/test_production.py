@@ -39,6 +39,11 @@ def scripts(guide: str) -> list[str]:
     return re.findall(r"```sh\n(.*?)```", (ROOT / "docs" / "guides" / guide).read_text(), re.DOTALL)
 
 
+def script_with(guide: str, words: str) -> str:
+    """The first script of the guide that has these words."""
+    return next(script for script in scripts(guide) if words in script)
+
+
 def values_in(summary: str) -> dict[str, str]:
     return dict(re.findall(r"^(\S.*?)  +(\S+)$", summary, re.MULTILINE))
 
@@ -140,7 +145,7 @@ def restore_on(new: list[Machine], restore: str, printed: dict[str, str]) -> Non
     """One command on each machine, none of which needs a password."""
     first, *others = new
     token = values_in(first.run(restore.replace("sudo -E", "sudo")))["token"]
-    [join] = [script for script in scripts("restore.md") if "synod join" in script]
+    join = script_with("restore.md", "synod join")
     for other in others:
         other.run(join.replace("TOKEN", token))
     (first.directory / "root-password").write_text(printed["root password"])
@@ -170,7 +175,7 @@ def test_restore(site: Site) -> None:
                "--no-start --config-dir earlier --data-dir earlier/data")
     assert (new[0].directory / "earlier/public/ca.pem").read_text() == authority, "a retired CA does not return"
 
-    [restore] = [script for script in scripts("restore.md") if "synod backup restore" in script]
+    restore = script_with("restore.md", "synod backup restore")
     restore_on(new, restore, printed)
     eventually(lambda: new[0].run("synod backup run"))
     new[0].await_healthy(3)
@@ -190,7 +195,7 @@ def test_restore_from_a_directory(site: Site) -> None:
     app = lose(old, new[0], printed)
     new[0].run("cd backups && sha256sum --check --quiet *.backup")
     new[0].ends(REFUSED, "sudo synod backup restore backups", "--recovery-key-file")
-    [restore] = [script for script in scripts("restore.md") if "synod backup restore" in script]
+    restore = script_with("restore.md", "synod backup restore")
     restore_on(new, restore.replace("s3://offsite/synod", "backups"), printed)
     new[0].await_healthy(3)
     use_files(app)
@@ -201,9 +206,8 @@ def test_replace_a_machine(site: Site) -> None:
     (first, lost, _, new, *_), _ = site
     lost.kill()
     eventually(lambda: first.run("synod member replace n2"))
-    [script] = scripts("members.md")
-    invite, join = script.split(" | ssh 10.0.0.2 ")
-    new.run(f"echo {first.run(invite).strip()} | {join}")
+    invite, join = script_with("members.md", "synod join").strip().split(" | ssh 10.0.0.4 ")
+    new.run(f"echo {first.run(invite).strip()} | {join} --name n2")
     first.await_healthy(3)
     assert first.run(f"{AS_APP} synod get billing/currency --endpoints {new.address}:2379") == "EUR\n"
 

@@ -107,8 +107,8 @@ class Machines:
 @contextlib.contextmanager
 def machines(run: Run, spark: Spark, size: int) -> Iterator[Machines]:
     """Three nodes with users, and Spark on the first `size` machines. Clients need a certificate, except for files."""
-    with run.nodes(f"--zookeeper-max-session-timeout={SESSION_TIMEOUT_MS}", "--s3-without-client-certs",
-                   "--webhdfs-without-client-certs", "--insecure", ports=("s3", "webhdfs"), has_tls=True,
+    with run.nodes(f"--zookeeper-max-session-timeout={SESSION_TIMEOUT_MS}", "--without-client-certs=s3,webhdfs",
+                   "--insecure", ports=("s3", "webhdfs"), has_tls=True,
                    has_client_certs=True, has_peer_tls=True, network=Network()) as nodes:
         for name in nodes.members:
             nodes.own_flags[name] = [f"--listen-zookeeper-urls=https://{nodes.host(name)}:{ZOOKEEPER_PORT}"]

@@ -56,9 +56,8 @@ def test_longest_timeout(run: Run) -> None:
     with streams_cluster(run) as cluster:
         same(Transactional(cluster.brokers(), "sink", HOUR_MS).error, INVALID_TRANSACTION_TIMEOUT)
         cluster.run("config", "set", "kafka-transaction-max-timeout", "1h")
-        cluster.run("cluster", "restart", "--pause=0")
-        errors = [Transactional(cluster.brokers(), "sink", it).error for it in (HOUR_MS, HOUR_MS + 1)]
-        same(errors, [0, INVALID_TRANSACTION_TIMEOUT])
+        eventually(lambda: same(Transactional(cluster.brokers(), "sink", HOUR_MS).error, 0))
+        same(Transactional(cluster.brokers(), "sink", HOUR_MS + 1).error, INVALID_TRANSACTION_TIMEOUT)
         with connect(cluster.brokers()) as connection:
             # A node describes only its own flags.
             shown = [settings(connection, BROKER, it).get("transaction.max.timeout.ms") for it in "123"]
