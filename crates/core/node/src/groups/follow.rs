@@ -214,7 +214,10 @@ impl NodeHandle {
                     info!(%group, "this node begins to host a group");
                 }
                 Duty::Confirm => {
-                    if let Some(confirmed) = record.confirmed_by(self.store()) {
+                    // A removed founder may have left group 0 already. If it then led this group, it would never hand it over.
+                    let members = self.roster().map_err(unreadable)?.members;
+                    let can_run = record.founders.iter().all(|it| members.contains_key(it));
+                    if let Some(confirmed) = record.confirmed_by(self.store()).filter(|_| can_run) {
                         self.host().change_meta(&records.replace(group, &confirmed)).await?;
                         return Ok(Followed::One);
                     }
