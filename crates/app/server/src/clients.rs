@@ -210,7 +210,7 @@ pub(crate) async fn serve_clients(
     let reason = match early_end {
         Some(reason) => reason,
         None => {
-            log_state(node);
+            tasks.spawn(log_state(node.clone()));
             servers.spawn(key_space_ports);
             for port in ports.api {
                 let extend = |routes| compute.add_services(routes);

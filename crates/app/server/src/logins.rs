@@ -16,6 +16,8 @@ use synod_node::NodeHandle;
 use synod_tls::PeerFiles;
 use tracing::info;
 
+const CONFIRM_RETRY_DELAY: std::time::Duration = std::time::Duration::from_secs(1);
+
 /// Flags on users and their logins.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct LoginFlags {
@@ -42,8 +44,13 @@ impl LoginFlags {
 }
 
 /// Says in the log whether requests need a user.
-pub(crate) fn log_state(node: &NodeHandle) {
-    if node.accounts().read().settings().enabled {
+pub(crate) async fn log_state(node: NodeHandle) {
+    let is_enabled = || node.accounts().read().settings().enabled;
+    // A member that has just joined knows no users yet.
+    while !is_enabled() && node.confirm_accounts().await.is_err() {
+        tokio::time::sleep(CONFIRM_RETRY_DELAY).await;
+    }
+    if is_enabled() {
         info!("requests need a user with the right to them");
     } else {
         info!("whoever reaches a client port may do everything; see `synod auth enable --help`");

@@ -35,7 +35,7 @@ declare! {
     /// URL that gets each lasting finding and its end
     alert_webhook: Option<String> = values::outside_url, Flag::None.traits().secret();
 
-    /// How long a simple token is valid after its last use, in seconds
+    /// How long a simple token is valid after its last use at a node, in seconds; 0 is the default
     auth_token_ttl: Duration = values::token_ttl, Flag::Value("SECONDS").or(300);
 
     /// Unit of --auto-compaction-retention: periodic (a duration) or revision (a number of
