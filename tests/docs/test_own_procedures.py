@@ -132,6 +132,9 @@ def test_replace_a_machine(site: Site) -> None:
     token = site.workstation.run("synod member invite").strip()
     new.ends(USAGE, f"synod join {token}", "--certs")
     new.ends(USAGE, f"synod join {token} --certs . --set peer-key-file=server.key", "--peer-")
+    new.ends(USAGE, f"synod join {token} --certs ../n5", "server.pem must be for")
+    new.ends(USAGE, f"mkdir mixed; cp *.pem *.key mixed; cp ca.pem mixed/peer-ca.pem; synod join {token} --certs mixed",
+             "peer.pem must be for")
     new.ends(REFUSED, f"synod join synod1-{'0' * 32}@{token.split('@')[1]} --certs .", "is wrong")
     site.join(new, "--name n2")
     site.expect_whole([first, new, third])

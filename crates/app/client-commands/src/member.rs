@@ -63,7 +63,7 @@ pub enum Member {
         #[arg(long)]
         stop: bool,
     },
-    /// Print a token with which `synod join` adds machines to a cluster that `synod init` has created
+    /// Print a token with which `synod join` adds machines to the cluster
     #[command(after_help = invite::HELP)]
     Invite(invite::Invite),
     /// Add a member, which joins when its node is started

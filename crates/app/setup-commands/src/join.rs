@@ -76,6 +76,9 @@ impl Join {
         flags.address = flags.address.or_else(|| address::towards(&token.address));
         let machine = Machine::new(&flags, self.node.name.clone(), directories.clone(), &[])?;
         machine.check_disks(true)?;
+        if let Some(certificates) = &self.certs {
+            certificates.check(&machine).await?;
+        }
         let pki = directories.pki();
         let is_first_attempt = !Task::Join.has_begun(directories);
         Task::Join.begin(directories)?;
@@ -112,10 +115,12 @@ impl Join {
     /// A member that refuses a client certificate may just close the connection.
     fn with_advice(&self, problem: Problem) -> Problem {
         match problem {
-            Problem::Unavailable(reason) if self.certs.is_some() => Problem::Unavailable(format!(
-                "{reason}. If the member runs, check that ca.pem verifies it, and that server.pem allows \
+            Problem::Unavailable(reason) | Problem::Unknown(reason) if self.certs.is_some() => {
+                Problem::Unavailable(format!(
+                    "{reason}. You can repeat this command. If the member runs, check that ca.pem verifies it, and that server.pem allows \
                  clientAuth; or pass a client certificate with --cert and --key"
-            )),
+                ))
+            }
             problem => problem,
         }
     }

@@ -136,7 +136,7 @@ async fn await_serving(
                 continue;
             }
             None => format!(
-                "the node does not serve yet ({}); the members must reach each other's peer ports",
+                "the node does not serve yet ({}); the members must reach each other's peer ports, and trust each other's certificates",
                 problem.reason()
             ),
         };

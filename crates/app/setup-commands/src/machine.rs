@@ -163,7 +163,10 @@ impl Machine {
     /// The machine as an interrupted command has configured it.
     pub(crate) fn load(flags: &MachineFlags, directories: Directories) -> Result<Self, Problem> {
         let file = directories.config_file();
-        eprintln!("continuing with the settings in {}", file.display());
+        eprintln!(
+            "continuing with the settings in {}. To change one, edit that file, and restart the node",
+            file.display()
+        );
         Self::of_config(
             flags.clone(),
             directories,

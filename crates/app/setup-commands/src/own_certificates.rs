@@ -1,12 +1,21 @@
 //! The directory of `--certs`, with the certificates that the operator has signed for a machine.
 
+use crate::Machine;
+use std::error::Error;
+use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
+use synod_cli::ports::without_scheme;
 use synod_cli::problem::Problem;
 use synod_cli::tls::TlsFlags;
+use synod_tls::{ClientFiles, ClientTls, Identity, ServerFiles, ServerTls, Trust};
+use tokio::net::{TcpListener, TcpStream};
 
 const AUTHORITIES: &str = "ca.pem";
 const CERTIFICATE: &str = "server.pem";
 const KEY: &str = "server.key";
+const PEER_AUTHORITIES: &str = "peer-ca.pem";
+const PEER_CERTIFICATE: &str = "peer.pem";
+const PEER_KEY: &str = "peer.key";
 
 /// The flag that an empty value removes, so that clients need no certificate.
 pub(crate) const CLIENT_AUTHORITIES_FLAG: &str = "trusted-ca-file";
@@ -16,9 +25,9 @@ const FILES: [(&str, &str); 6] = [
     ("cert-file", CERTIFICATE),
     ("key-file", KEY),
     (CLIENT_AUTHORITIES_FLAG, AUTHORITIES),
-    ("peer-cert-file", "peer.pem"),
-    ("peer-key-file", "peer.key"),
-    ("peer-trusted-ca-file", "peer-ca.pem"),
+    ("peer-cert-file", PEER_CERTIFICATE),
+    ("peer-key-file", PEER_KEY),
+    ("peer-trusted-ca-file", PEER_AUTHORITIES),
 ];
 
 /// A directory that has all the files.
@@ -49,6 +58,65 @@ impl OwnCertificates {
         let file = self.0.join(AUTHORITIES);
         synod_text::read(&file)
             .map_err(|error| Problem::Usage(format!("cannot read {}: {error}", file.display())))
+    }
+
+    /// Refuses certificates that clients or peers of `machine` would, before the cluster changes. It skips files that `--set` replaces.
+    ///
+    /// # Errors
+    /// One is for another address or use, or its CA has not signed it.
+    pub async fn check(&self, machine: &Machine) -> Result<(), Problem> {
+        let is_replaced =
+            |flag: &str| machine.flags.set.iter().any(|it| it.starts_with(&format!("{flag}=")));
+        let ports = [
+            ([CERTIFICATE, KEY, AUTHORITIES], machine.client_address(), false),
+            (
+                [PEER_CERTIFICATE, PEER_KEY, PEER_AUTHORITIES],
+                without_scheme(&machine.peer_url()).to_owned(),
+                true,
+            ),
+        ];
+        for (files, address, is_mutual) in ports {
+            if FILES.iter().any(|(flag, file)| files.contains(file) && is_replaced(flag)) {
+                continue;
+            }
+            self.try_handshake(files, &address, is_mutual).await.map_err(|why| {
+                let [certificate, _, authorities] = files;
+                Problem::Usage(format!(
+                    "--certs: {certificate} must be for {address}, and signed by a CA in {authorities}, but a trial failed: {why}"
+                ))
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Connects to itself over loopback, as if to `address`.
+    async fn try_handshake(
+        &self,
+        files: [&str; 3],
+        address: &str,
+        is_mutual: bool,
+    ) -> Result<(), Box<dyn Error>> {
+        let [certificate, key, authorities] = files.map(|name| self.0.join(name));
+        let identity = Identity { certificate, key };
+        let client = ClientTls::for_clients(ClientFiles {
+            trust: Trust::Authorities(authorities.clone()),
+            identity: is_mutual.then(|| identity.clone()),
+            self_signed: None,
+        })?;
+        let client_authorities = is_mutual.then_some(authorities);
+        let server = ServerTls::for_clients(ServerFiles {
+            identity,
+            self_signed: None,
+            client_authorities,
+        })?;
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
+        let dialled = TcpStream::connect(listener.local_addr()?).await?;
+        let (accepted, _) = listener.accept().await?;
+        let (connected, served) =
+            tokio::join!(client.connect(address, dialled), server.accept(accepted));
+        connected?;
+        served?;
+        Ok(())
     }
 
     /// How the machine connects to a member: with the client certificate of `flags`, or else with that of its node.

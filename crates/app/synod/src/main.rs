@@ -63,7 +63,7 @@ enum Command {
     /// Create a cluster with TLS and authentication, and start its first node on this machine
     #[command(after_help = init::HELP)]
     Init(Box<init::Init>),
-    /// Add this machine to a cluster that `synod init` has created, and start its node
+    /// Add this machine to a cluster with a token, and start its node
     #[command(after_help = join::HELP)]
     Join(Box<join::Join>),
     /// Run one node of a cluster

@@ -215,11 +215,10 @@ pub struct Restore {
     /// [default: http://127.0.0.1:2380]
     #[arg(long, value_delimiter = ',', value_name = "URLS")]
     initial_advertise_peer_urls: Vec<String>,
-    /// Set this machine up as `synod init` does, with new CAs. A backup without encryption has none
+    /// Set this machine up with new CAs, which unencrypted backups lack
     #[arg(long, conflicts_with = "initial_advertise_peer_urls")]
     new_cas: bool,
-    /// Set this machine up with your own certificates: the directory with its server.pem, server.key, ca.pem, peer.pem, peer.key
-    /// and peer-ca.pem. Clients need a certificate, unless you add --set trusted-ca-file=
+    /// Use your own certificates, like `synod join`
     #[arg(long, value_name = "DIRECTORY", value_parser = OwnCertificates::parse)]
     #[arg(conflicts_with_all = ["new_cas", "initial_advertise_peer_urls"])]
     certs: Option<OwnCertificates>,
@@ -240,9 +239,9 @@ pub struct Restore {
     mark_compacted: Option<bool>,
     /// Size of the cluster; the printed token admits the other nodes [default: 3, or 5 if the original kept five copies]
     #[arg(long, value_name = "COUNT", value_parser = value_parser!(u32).range(1..=VOTERS_MAX as i64))]
-    #[arg(help_heading = "Options for setting this machine up")]
+    #[arg(help_heading = "Options for this machine")]
     nodes: Option<u32>,
-    #[command(flatten, next_help_heading = "Options for setting this machine up")]
+    #[command(flatten, next_help_heading = "Options for this machine")]
     machine: MachineFlags,
     #[command(flatten, next_help_heading = "Options for --topic")]
     brokers: BrokerFlags,

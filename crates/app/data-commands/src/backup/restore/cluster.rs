@@ -95,6 +95,9 @@ impl Restore {
         global: &Global,
     ) -> Result<Report, Problem> {
         let mut machine = self.machine.resolve(self.name.clone(), self.data_dir.clone())?;
+        if let Some(certificates) = &self.certs {
+            certificates.check(&machine).await?;
+        }
         restore.configures_saved_saga_urls = setup.as_ref().is_some_and(SavedSetup::has_saga_urls);
         restore.role = self.role(&restore)?;
         let keys = self.provide_files_keys(restore.secrets, machine.files_key_file()?)?;
@@ -244,7 +247,7 @@ impl Restore {
         if self.machine.address.is_none() && self.machine.set.is_empty() && self.nodes.is_none() {
             return Ok(());
         }
-        let text = "--nodes, --address and --set need --certs, --new-cas or an encrypted backup of a cluster of `synod init`, and exclude --initial-advertise-peer-urls";
+        let text = "--nodes, --address and --set set this machine up, which needs certificates, and excludes --initial-advertise-peer-urls. Only an encrypted backup of a cluster of `synod init` has CAs: otherwise name your own certificates with --certs, or pass --new-cas";
         Err(Problem::Usage(text.to_owned()))
     }
 
