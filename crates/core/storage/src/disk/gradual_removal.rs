@@ -10,7 +10,7 @@ use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::LazyLock;
+use std::sync::OnceLock;
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread;
 use std::time::Duration;
@@ -24,24 +24,32 @@ const STEP_PAUSE: Duration = Duration::from_millis(2);
 /// So many files may wait, each with a descriptor and its space. Further ones are freed at once.
 const WAITING_FILES_MAX: usize = 8;
 
-/// Takes removed files, each with the directory that had it.
-static WAITING: LazyLock<SyncSender<(File, PathBuf)>> = LazyLock::new(|| {
+/// The removals of one disk. Its thread starts with the first, and ends once this is dropped and all are done.
+#[derive(Debug, Default)]
+pub(super) struct GradualRemoval {
+    /// Takes removed files, each with the directory that had it.
+    waiting: OnceLock<SyncSender<(File, PathBuf)>>,
+}
+
+impl GradualRemoval {
+    /// Removes the name of a file now, and frees its space soon.
+    pub(super) fn remove(&self, path: &Path) -> io::Result<()> {
+        let file = File::options().write(true).open(path);
+        fs::remove_file(path)?;
+        if let (Ok(file), Some(directory)) = (file, path.parent()) {
+            let _ = self.waiting.get_or_init(start_thread).try_send((file, directory.to_owned()));
+        }
+        Ok(())
+    }
+}
+
+fn start_thread() -> SyncSender<(File, PathBuf)> {
     let (sender, files) = sync_channel::<(File, PathBuf)>(WAITING_FILES_MAX);
     // Closing a file frees what is left of it, so no failure here needs a report.
     let _ = thread::Builder::new().name("synod-removal".to_owned()).spawn(move || {
         files.into_iter().for_each(|(file, directory)| drop(truncate_in_steps(&file, &directory)));
     });
     sender
-});
-
-/// Removes the name of a file now, and frees its space soon.
-pub(super) fn remove(path: &Path) -> io::Result<()> {
-    let file = File::options().write(true).open(path);
-    fs::remove_file(path)?;
-    if let (Ok(file), Some(directory)) = (file, path.parent()) {
-        let _ = WAITING.try_send((file, directory.to_owned()));
-    }
-    Ok(())
 }
 
 fn truncate_in_steps(file: &File, directory: &Path) -> io::Result<()> {

@@ -5,7 +5,8 @@
 //! - No path leaves the root.
 //! - A directory is durable in its parent when it is created.
 
-use super::{Disk, DiskFile, PUNCH_ZEROED_BYTES, Space, gradual_removal};
+use super::gradual_removal::GradualRemoval;
+use super::{Disk, DiskFile, PUNCH_ZEROED_BYTES, Space};
 use crate::private::{FILE_MODE, create_directory, sync_directory};
 use bytes::Bytes;
 use rustix::buffer::spare_capacity;
@@ -28,6 +29,7 @@ const ZEROS_BYTES_MAX: u64 = 16 << 10;
 #[derive(Debug, Clone)]
 pub struct RealDisk {
     root: PathBuf,
+    removal: Arc<GradualRemoval>,
 }
 
 impl RealDisk {
@@ -35,7 +37,7 @@ impl RealDisk {
     pub fn open(root: impl Into<PathBuf>) -> io::Result<Self> {
         let root = root.into();
         create_directory(&root)?;
-        Ok(Self { root })
+        Ok(Self { root, removal: Arc::default() })
     }
 
     fn resolve(&self, path: &str) -> io::Result<PathBuf> {
@@ -70,7 +72,7 @@ impl Disk for RealDisk {
     }
 
     fn remove_gradually(&self, path: &str) -> io::Result<()> {
-        gradual_removal::remove(&self.resolve(path)?)
+        self.removal.remove(&self.resolve(path)?)
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
