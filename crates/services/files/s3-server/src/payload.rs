@@ -14,20 +14,45 @@ use crate::head::Head;
 use crate::limits::{INLINE_WORK_BYTES_MAX, XML_BYTES_MAX};
 use crate::signature::{CONTENT_SHA256, SignatureChain, UNSIGNED_PAYLOAD};
 use bytes::Bytes;
-use std::sync::LazyLock;
+use std::sync::Arc;
 use std::thread::available_parallelism;
 use synod_files_server::{Algorithm, Hasher};
 use tokio::sync::Semaphore;
 
 const DECODED_LENGTH: &str = "x-amz-decoded-content-length";
 
-/// One permit for each core. More threads would finish no sooner, and each may hold the tree of a large XML document.
-static WORKERS: LazyLock<Semaphore> =
-    LazyLock::new(|| Semaphore::new(available_parallelism().map_or(1, usize::from)));
+/// The turns on blocking threads, one for each core. More threads would finish no sooner, and each may hold the tree of a large XML document.
+pub(crate) struct Workers(Arc<Semaphore>);
+
+impl Workers {
+    pub(crate) fn new() -> Self {
+        Self(Arc::new(Semaphore::new(available_parallelism().map_or(1, usize::from))))
+    }
+
+    /// Runs work whose time grows with `bytes`, on a blocking thread if it would delay other requests.
+    async fn compute<T: Send + 'static>(
+        &self,
+        bytes: usize,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T> {
+        if bytes <= INLINE_WORK_BYTES_MAX {
+            return Ok(work());
+        }
+        let turn = Arc::clone(&self.0).acquire_owned().await.expect("it is never closed");
+        let work = move || {
+            let _turn = turn;
+            work()
+        };
+        tokio::task::spawn_blocking(work).await.map_err(|error| {
+            Code::InternalError.because(format!("Cannot process the body: {error}."))
+        })
+    }
+}
 
 /// Reads and verifies the data of one request.
 pub(crate) struct Payload<'a> {
     body: &'a mut RequestBody,
+    workers: &'a Workers,
     decoder: Option<Decoder>,
     decoded: std::vec::IntoIter<Bytes>,
     length: Option<u64>,
@@ -41,12 +66,14 @@ impl<'a> Payload<'a> {
         head: &Head,
         body: &'a mut RequestBody,
         chain: Option<SignatureChain>,
+        workers: &'a Workers,
     ) -> Result<Self> {
         let declared = Declared::of(head)?;
         let format = head.header(CONTENT_SHA256)?.unwrap_or(UNSIGNED_PAYLOAD);
         let decoder = decoder(format, declared.trailer, chain)?;
         Ok(Self {
             body,
+            workers,
             length: length(head, decoder.is_some())?,
             decoder,
             decoded: Vec::new().into_iter(),
@@ -102,11 +129,13 @@ impl<'a> Payload<'a> {
             bytes.extend_from_slice(&data);
         }
         let mut hasher = Hasher::new(self.declared.algorithms());
-        let (digests, parsed) = compute(bytes.len(), move || {
-            hasher.update(&bytes);
-            (hasher.finish(), parse(&bytes))
-        })
-        .await?;
+        let (digests, parsed) = self
+            .workers
+            .compute(bytes.len(), move || {
+                hasher.update(&bytes);
+                (hasher.finish(), parse(&bytes))
+            })
+            .await?;
         self.declared.verify(&digests).and(parsed)
     }
 
@@ -114,7 +143,7 @@ impl<'a> Payload<'a> {
         let Some(mut decoder) = self.decoder.take() else { return Ok(vec![bytes]) };
         let hashed_bytes = if decoder.hashes() { bytes.len() } else { 0 };
         let (data, decoder) =
-            compute(hashed_bytes, move || (decoder.decode(bytes), decoder)).await?;
+            self.workers.compute(hashed_bytes, move || (decoder.decode(bytes), decoder)).await?;
         self.decoder = Some(decoder);
         data
     }
@@ -134,24 +163,6 @@ impl<'a> Payload<'a> {
             _ => Ok(()),
         }
     }
-}
-
-/// Runs work whose time grows with `bytes`, on a blocking thread if it would delay other requests.
-async fn compute<T: Send + 'static>(
-    bytes: usize,
-    work: impl FnOnce() -> T + Send + 'static,
-) -> Result<T> {
-    if bytes <= INLINE_WORK_BYTES_MAX {
-        return Ok(work());
-    }
-    let turn = WORKERS.acquire().await.expect("it is never closed");
-    let work = move || {
-        let _turn = turn;
-        work()
-    };
-    tokio::task::spawn_blocking(work)
-        .await
-        .map_err(|error| Code::InternalError.because(format!("Cannot process the body: {error}.")))
 }
 
 fn decoder(

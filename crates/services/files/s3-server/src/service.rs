@@ -11,7 +11,7 @@ use crate::hosts::{Addressing, Hosts};
 use crate::limits::BODY_IDLE_TIMEOUT;
 use crate::operations::cors::{VARY, cors_headers, forbidden, preflight};
 use crate::operations::{self, Call};
-use crate::payload::Payload;
+use crate::payload::{Payload, Workers};
 use crate::reply::Reply;
 use crate::response::Response;
 use crate::route::{Operation, check_support};
@@ -39,6 +39,7 @@ pub(crate) struct Service {
     files: Files,
     hosts: Live<Hosts>,
     counters: Arc<ProtocolCounters>,
+    workers: Workers,
     /// Begins at a random number, so that the ids of different nodes and runs differ.
     next_request_id: AtomicU64,
 }
@@ -79,7 +80,8 @@ impl Service {
         counters: Arc<ProtocolCounters>,
     ) -> Services {
         let next_request_id = RandomState::new().hash_one(()).into();
-        let service = Arc::new(Self { frontend, files, hosts, counters, next_request_id });
+        let workers = Workers::new();
+        let service = Arc::new(Self { frontend, files, hosts, counters, workers, next_request_id });
         Services::new(tower::service_fn(move |request| {
             let service = Arc::clone(&service);
             async move { Ok(service.serve(request).await) }
@@ -160,7 +162,8 @@ impl Service {
         if operation != Operation::PostObject {
             let (call, chain) = self.admit(operation, parts, head, None, cors).await?;
             user.await_turn(operation, &call.access, body).await?;
-            return operations::run(operation, &call, Payload::new(&call.head, body, chain)?).await;
+            let payload = Payload::new(&call.head, body, chain, &self.workers)?;
+            return operations::run(operation, &call, payload).await;
         }
         let mut form = Form::read(&head, body).await?;
         form.apply_to(&mut head)?;
