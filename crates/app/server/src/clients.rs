@@ -223,7 +223,9 @@ pub(crate) async fn serve_clients(
             }
             let announcing = async {
                 applying.finish().await?;
-                announce_ready(node.clone(), ports.client_urls, ports.peer_urls).await;
+                if plan.has_own_process() {
+                    announce_ready(node.clone(), ports.client_urls, ports.peer_urls).await;
+                }
                 Ok(())
             };
             tokio::select! {

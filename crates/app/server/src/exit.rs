@@ -7,9 +7,11 @@ use synod_storage::OpenError;
 
 /// The error that ended a node, with its exit code.
 #[derive(Debug)]
-pub(crate) struct Failed {
-    pub(crate) exit: Exit,
-    pub(crate) text: String,
+pub struct Failed {
+    /// The exit code.
+    pub exit: Exit,
+    /// The message.
+    pub text: String,
 }
 
 impl Failed {

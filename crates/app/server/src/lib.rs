@@ -80,11 +80,14 @@ pub use files::read_master_keys;
 pub use flags::{HELP, StartFlags};
 pub use plan::{Plan, check_name};
 
+use exit::Failed;
 use restart::Restart;
 use services::{SERVICES, ServiceEntry};
 use std::process::ExitCode;
 use synod_cli::exit::{Exit, fail};
 use synod_cli::logging;
+use tokio::runtime::Runtime;
+use tokio::sync::oneshot;
 
 /// Whether nodes of this build run SQL and MapReduce.
 pub const HAS_COMPUTE: bool = cfg!(feature = "compute");
@@ -95,65 +98,81 @@ pub fn run(flags: StartFlags, warnings: &[String]) -> ExitCode {
 }
 
 /// Like [`run`], for a node with these services.
-pub fn run_with(mut flags: StartFlags, warnings: &[String], services: &[ServiceEntry]) -> ExitCode {
+pub fn run_with(flags: StartFlags, warnings: &[String], services: &[ServiceEntry]) -> ExitCode {
     logging::set_up(flags.log_level);
     warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+    match run_in_own_process(flags, services) {
+        Ok(()) => Exit::Requested.into(),
+        Err(Failed { exit, text }) => fail(exit, &text),
+    }
+}
+
+fn run_in_own_process(flags: StartFlags, services: &[ServiceEntry]) -> Result<(), Failed> {
     let is_check = flags.check_only;
-    flags.stored = match settings::SettingsFile::read_both(&flags.data_directory()) {
-        Ok(stored) => stored,
-        Err(text) => return fail(Exit::CannotStart, &text),
-    };
-    let plan = match Plan::of_flags(flags) {
-        Ok(plan) => Plan { services: services.to_vec(), ..plan },
-        Err(text) => return fail(Exit::Usage, &text),
-    };
+    let plan = checked_plan(flags, services)?;
+    if !plan.memory.is_ample() {
+        synod_allocator::return_freed_memory();
+    }
+    let runtime = start_runtime()?;
+    if is_check {
+        return runtime.block_on(check(&plan));
+    }
+    let restart = Restart::of_this_process();
+    runtime.block_on(serve::serve(Plan { restart: Some(restart.clone()), ..plan }))?;
+    restart.carry_out().map_err(Failed::cannot_start)
+}
+
+/// Runs a node inside another program, such as the simulator, until `stop` ends. It sets up no log, prints nothing, and cannot restart.
+///
+/// # Errors
+/// Returns the exit code and the message with which `synod start` would end.
+pub fn run_embedded(
+    flags: StartFlags,
+    services: &[ServiceEntry],
+    stop: oneshot::Receiver<()>,
+) -> Result<(), Failed> {
+    let plan = checked_plan(flags, services)?;
+    start_runtime()?.block_on(async {
+        let (files, requests) = serve::take_from_process(&plan)?;
+        serve::serve_until(plan, files, requests.or(stop)).await
+    })
+}
+
+fn checked_plan(mut flags: StartFlags, services: &[ServiceEntry]) -> Result<Plan, Failed> {
+    flags.stored =
+        settings::SettingsFile::read_both(&flags.data_directory()).map_err(Failed::cannot_start)?;
+    let plan = Plan::of_flags(flags).map_err(|text| Failed { exit: Exit::Usage, text })?;
     if let Some(limit_bytes) = plan.memory.exceeded_limit() {
         tracing::warn!(
             limit_bytes,
             "--memory-bytes is above the memory of this machine or container, so the kernel may kill the node under load"
         );
     }
-    if let Err(exit::Failed { exit, text }) = directory::check(&plan) {
-        return fail(exit, &text);
-    }
-    if !plan.memory.is_ample() {
-        synod_allocator::return_freed_memory();
-    }
-    let runtime = match threads::for_clients().build() {
-        Ok(runtime) => runtime,
-        Err(error) => return fail(Exit::Other, &format!("cannot start threads: {error}")),
-    };
-    if is_check {
-        return runtime.block_on(check(&plan));
-    }
-    let restart = Restart::of_this_process();
-    let served = runtime.block_on(serve::serve(Plan { restart: Some(restart.clone()), ..plan }));
-    match served.and_then(|()| restart.carry_out().map_err(exit::Failed::cannot_start)) {
-        Ok(()) => Exit::Requested.into(),
-        Err(exit::Failed { exit, text }) => fail(exit, &text),
-    }
+    directory::check(&plan)?;
+    Ok(Plan { services: services.to_vec(), ..plan })
+}
+
+fn start_runtime() -> Result<Runtime, Failed> {
+    let failed =
+        |error| Failed { exit: Exit::Other, text: format!("cannot start threads: {error}") };
+    threads::for_clients().build().map_err(failed)
 }
 
 /// Checks the files and the ports as a start does, and prints the release if they are in order.
-async fn check(plan: &Plan) -> ExitCode {
-    let checked = async {
-        check_files(plan)?;
-        if let Some(running) = restart::running_ports() {
-            bound::check_ports_beside(plan, &running)?;
-        }
-        open_ports::check_before_restart(plan).await
-    };
-    if let Err(exit::Failed { exit, text }) = checked.await {
-        return fail(exit, &text);
+async fn check(plan: &Plan) -> Result<(), Failed> {
+    check_files(plan)?;
+    if let Some(running) = restart::running_ports() {
+        bound::check_ports_beside(plan, &running)?;
     }
+    open_ports::check_before_restart(plan).await?;
     println!("{}", env!("CARGO_PKG_VERSION"));
-    ExitCode::SUCCESS
+    Ok(())
 }
 
-fn check_files(plan: &Plan) -> Result<(), exit::Failed> {
-    directory::check_owner(&plan.data_directory, &plan.name).map_err(exit::Failed::cannot_start)?;
+fn check_files(plan: &Plan) -> Result<(), Failed> {
+    directory::check_owner(&plan.data_directory, &plan.name).map_err(Failed::cannot_start)?;
     plan.files.master_keys(&plan.data_directory)?;
     apply::read(plan.declaration_file.as_deref())?;
-    plan.sagas.load_tls(&plan.settings.current()).map_err(exit::Failed::cannot_start)?;
+    plan.sagas.load_tls(&plan.settings.current()).map_err(Failed::cannot_start)?;
     port_tls::PortTls::load(plan).map(drop)
 }

@@ -115,6 +115,11 @@ pub struct Plan {
 const NAME_BYTES_MAX: usize = 255;
 
 impl Plan {
+    /// Whether the node is all that its process does, so that stdout is its own.
+    pub(crate) fn has_own_process(&self) -> bool {
+        self.restart.is_some()
+    }
+
     /// Checks the flags.
     ///
     /// # Errors

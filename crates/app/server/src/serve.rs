@@ -28,10 +28,16 @@ use tracing::info;
 
 /// Runs a node until it is asked to stop or fails.
 pub(crate) async fn serve(plan: Plan) -> Result<(), Failed> {
+    let (files, requests) = take_from_process(&plan)?;
+    serve_until(plan, files, requests).await
+}
+
+/// Raises the process's limit of open files, and listens to its signals.
+pub(crate) fn take_from_process(plan: &Plan) -> Result<(OpenFiles, StopRequests), Failed> {
     let requests = StopRequests::listen(plan.exit_with_stdin)
         .map_err(|error| Failed { exit: Exit::Other, text: format!("signals: {error}") })?;
     let files = OpenFiles::raise_limit().map_err(Failed::cannot_start)?;
-    serve_until(plan, files, requests).await
+    Ok((files, requests))
 }
 
 /// Like [`serve`], with what that takes from the process.
@@ -124,7 +130,9 @@ fn open_ports(
     let metrics = Bound::bind_all("listen-metrics-urls", &plan.listen_metrics)?;
     let bound = plan.protocols.iter().map(|it| Bound::bind_all(it.flag, &it.urls));
     let bound = bound.collect::<Result<Vec<_>, _>>()?;
-    print_state("listening", &client.urls, &peer.urls);
+    if plan.has_own_process() {
+        print_state("listening", &client.urls, &peer.urls);
+    }
     let renewer = builtin_ca::renew(plan)?;
     let tls = PortTls::load(plan)?.with_builtin_ca(renewer.as_ref());
     let descriptors = files.of_clients();
