@@ -1,0 +1,8 @@
+//! Records of what clients have seen, and the checks of those records.
+
+mod changes;
+mod history;
+mod linearizability;
+
+pub(crate) use changes::Changes;
+pub(crate) use history::History;

@@ -1,0 +1,99 @@
+//! Items through DynamoDB's API. Each has the key `name`.
+
+use super::Client;
+use crate::cluster::DYNAMODB_PORT;
+use crate::failure::{Attempt, Failure, expect, tolerate};
+use base64::prelude::{BASE64_STANDARD, Engine};
+use bytes::Bytes;
+use http::Request;
+use serde_json::{Value as Json, json};
+
+/// The attribute of the index, which has the same name.
+pub(crate) const INDEXED: &str = "colour";
+
+/// A table, by its name.
+#[derive(Clone, Copy)]
+pub(crate) struct Table(pub(crate) &'static str);
+
+pub(crate) async fn send(client: &Client, operation: &str, body: Json) -> Attempt<Json> {
+    let request = Request::post("/")
+        .header("content-type", "application/x-amz-json-1.0")
+        .header("x-amz-target", format!("DynamoDB_20120810.{operation}"))
+        .body(body.to_string().into());
+    let response = client.http(DYNAMODB_PORT, request.expect("it is valid")).await?;
+    let text = || format!("{} {}", response.status(), String::from_utf8_lossy(response.body()));
+    match response.status().as_u16() {
+        200 => Ok(serde_json::from_slice(response.body()).expect("a response is JSON")),
+        400..500 => Err(Failure::NotDone(text())),
+        _ => Err(Failure::Unknown(text())),
+    }
+}
+
+pub(crate) fn key(name: &str) -> Json {
+    json!({"name": {"S": name}})
+}
+
+pub(crate) fn binary(data: &[u8]) -> Json {
+    json!({"B": BASE64_STANDARD.encode(data)})
+}
+
+pub(crate) fn item(name: &str, data: &[u8]) -> Json {
+    json!({"name": {"S": name}, "data": binary(data)})
+}
+
+/// The name and the data of an item.
+pub(crate) fn contents(item: &Json) -> (String, Bytes) {
+    let data = BASE64_STANDARD.decode(item["data"]["B"].as_str().unwrap_or_default());
+    (item["name"]["S"].as_str().unwrap_or_default().to_owned(), data.unwrap_or_default().into())
+}
+
+impl Table {
+    /// Succeeds once the table is active.
+    pub(crate) async fn create(self, client: &Client, has_index: bool) -> Attempt {
+        let attribute = |name| json!({"AttributeName": name, "AttributeType": "S"});
+        let schema = |name| json!([{"AttributeName": name, "KeyType": "HASH"}]);
+        let mut request = json!({
+            "TableName": self.0,
+            "BillingMode": "PAY_PER_REQUEST",
+            "AttributeDefinitions": [attribute("name")],
+            "KeySchema": schema("name"),
+        });
+        if has_index {
+            request["AttributeDefinitions"] = json!([attribute("name"), attribute(INDEXED)]);
+            request["GlobalSecondaryIndexes"] = json!([{
+                "IndexName": INDEXED,
+                "KeySchema": schema(INDEXED),
+                "Projection": {"ProjectionType": "ALL"},
+            }]);
+        }
+        tolerate("ResourceInUse", send(client, "CreateTable", request).await)?;
+        let described = send(client, "DescribeTable", json!({"TableName": self.0})).await?;
+        expect(described["Table"]["TableStatus"] == "ACTIVE", "the table is not active")
+    }
+
+    pub(crate) async fn get(self, client: &Client, name: &str) -> Attempt<Option<Bytes>> {
+        let request = json!({"TableName": self.0, "Key": key(name), "ConsistentRead": true});
+        Ok(send(client, "GetItem", request).await?.get("Item").map(|item| contents(item).1))
+    }
+
+    /// All items, from the table or from its index.
+    pub(crate) async fn scan(
+        self,
+        client: &Client,
+        of_index: bool,
+    ) -> Attempt<Vec<(String, Bytes)>> {
+        let mut request = json!({"TableName": self.0, "ConsistentRead": !of_index});
+        if of_index {
+            request["IndexName"] = json!(INDEXED);
+        }
+        let mut items = Vec::new();
+        loop {
+            let page = send(client, "Scan", request.clone()).await?;
+            items.extend(page["Items"].as_array().into_iter().flatten().map(contents));
+            let Some(last) = page.get("LastEvaluatedKey") else { break };
+            request["ExclusiveStartKey"] = last.clone();
+        }
+        items.sort();
+        Ok(items)
+    }
+}

@@ -1,0 +1,280 @@
+//! The faults. Each is a function that begins it, waits in [`Scene::last`], and ends it.
+
+use crate::chance::Chance;
+use crate::cluster::{Node, PEER_PORT};
+use crate::session::Sessions;
+use crate::world::World;
+use futures::future::LocalBoxFuture;
+use std::rc::Rc;
+use std::time::Duration;
+use synod_cli::exit::Exit;
+use synod_sim_os::{Connection, DiskState, Link, PowerLoss, Process, Stalls};
+use tokio::time::sleep;
+
+const MILLISECOND: Duration = Duration::from_millis(1);
+const SECOND: Duration = Duration::from_secs(1);
+
+/// How a node may end while its disk fails or is full, also during its start.
+const DISK_EXITS: [Exit; 2] = [Exit::Disk, Exit::CannotStart];
+
+#[derive(Clone, Copy)]
+pub(crate) struct Fault {
+    pub(crate) name: &'static str,
+    /// Whether all members but its victim stay able to serve.
+    pub(crate) spares_majority: bool,
+    pub(crate) run: for<'a> fn(&'a Scene<'a>) -> LocalBoxFuture<'a, ()>,
+}
+
+macro_rules! fault {
+    ($run:ident, spares_majority: $spares_majority:literal) => {
+        Fault {
+            name: stringify!($run),
+            spares_majority: $spares_majority,
+            run: |scene| Box::pin($run(scene)),
+        }
+    };
+}
+
+pub(crate) const FAULTS: &[Fault] = &[
+    fault!(kill, spares_majority: true),
+    fault!(crash_loop, spares_majority: true),
+    fault!(pause, spares_majority: true),
+    fault!(stalled_threads, spares_majority: false),
+    fault!(power_cut, spares_majority: true),
+    fault!(blackout, spares_majority: false),
+    fault!(cut_links, spares_majority: true),
+    fault!(flapping_links, spares_majority: false),
+    fault!(slow_links, spares_majority: true),
+    fault!(reset_connections, spares_majority: false),
+    fault!(forgotten_connections, spares_majority: false),
+    fault!(delayed_connections, spares_majority: false),
+    fault!(flipped_bits, spares_majority: false),
+    fault!(slow_disk, spares_majority: true),
+    fault!(hung_disk, spares_majority: true),
+    fault!(full_disk, spares_majority: true),
+    fault!(failing_disk, spares_majority: true),
+    fault!(wrong_clock, spares_majority: true),
+];
+
+/// What a fault works with.
+pub(crate) struct Scene<'a> {
+    pub(crate) world: &'a World,
+    pub(crate) chance: Chance,
+    pub(crate) victim: Rc<Node>,
+    pub(crate) duration: Duration,
+    /// The sessions, if they must succeed before the fault ends.
+    pub(crate) must_progress: Option<&'a Sessions>,
+}
+
+impl Scene<'_> {
+    /// Waits until the fault is to end.
+    async fn last(&self) {
+        sleep(self.duration).await;
+        if let Some(sessions) = self.must_progress {
+            sessions.await_progress_of_all().await;
+        }
+        self.world.begin_burst().await;
+    }
+
+    /// Repeats `action` at random intervals until the fault is to end.
+    async fn repeat(&self, interval_max: Duration, action: impl Fn()) {
+        let forever = async {
+            loop {
+                action();
+                sleep(self.chance.up_to(interval_max)).await;
+            }
+        };
+        tokio::select! {
+            () = forever => {}
+            () = self.last() => {}
+        }
+    }
+
+    fn others(&self) -> Vec<Rc<Node>> {
+        let mut others = self.world.members();
+        others.retain(|member| !Rc::ptr_eq(member, &self.victim));
+        others
+    }
+
+    /// Changes some or all links of the victim, in one or both directions, for the time of the fault.
+    async fn change_links(&self, link: Link) {
+        let others = self.others();
+        let count = self.chance.choose(&[1, others.len(), others.len()]);
+        let (outgoing, incoming) =
+            self.chance.choose(&[(true, true), (true, true), (true, false), (false, true)]);
+        let (own, mut pairs) = (self.victim.machine, Vec::new());
+        for other in self.chance.sample(&others, count) {
+            pairs.extend(outgoing.then_some((own, other.machine)));
+            pairs.extend(incoming.then_some((other.machine, own)));
+        }
+        pairs.iter().for_each(|(from, to)| from.set_link(*to, link));
+        self.last().await;
+        pairs.iter().for_each(|(from, to)| from.set_link(*to, Link::default()));
+    }
+
+    /// Applies a fault to one connection of the victim after the other.
+    async fn hit_connections(&self, filter: fn(&Connection) -> bool, hit: impl Fn(Connection)) {
+        self.repeat(SECOND, || {
+            let connections =
+                Vec::from_iter(self.victim.machine.connections().into_iter().filter(filter));
+            self.chance.sample(&connections, 1 + self.chance.below(3)).into_iter().for_each(&hit);
+        })
+        .await;
+    }
+
+    async fn change_disk(&self, state: DiskState) {
+        self.victim.machine.set_disk(state);
+        self.last().await;
+        self.victim.machine.set_disk(DiskState::default());
+    }
+
+    fn power_loss(&self) -> PowerLoss {
+        self.chance.choose(&[PowerLoss::All, PowerLoss::Some])
+    }
+}
+
+async fn kill(scene: &Scene<'_>) {
+    let _down = scene.victim.hold();
+    scene.victim.kill();
+    scene.last().await;
+}
+
+/// Ends the victim again and again, often during its start.
+async fn crash_loop(scene: &Scene<'_>) {
+    let (victim, interval_max) = (&scene.victim, scene.chance.choose(&[50 * MILLISECOND, SECOND]));
+    let starts = std::cell::Cell::new(0);
+    /// Each start costs memory that a killed process never frees.
+    const STARTS_MAX: u32 = 8;
+    let crash = || {
+        if starts.get() < STARTS_MAX {
+            starts.update(|starts| starts + 1);
+            if scene.chance.one_in(2) {
+                victim.kill()
+            } else {
+                victim.machine.cut_power(scene.power_loss())
+            }
+            if !victim.is_running() && !victim.is_held() && scene.world.is_member(victim) {
+                victim.start();
+            }
+        }
+    };
+    scene.repeat(interval_max, crash).await;
+}
+
+async fn pause(scene: &Scene<'_>) {
+    scene.victim.with_process(Process::pause);
+    scene.last().await;
+    scene.victim.with_process(Process::resume);
+}
+
+/// Single threads of one or all members sleep in the middle of their work.
+async fn stalled_threads(scene: &Scene<'_>) {
+    let (one_in, longest) =
+        scene.chance.choose(&[(20, 20 * MILLISECOND), (200, SECOND), (500, 30 * SECOND)]);
+    let nodes = scene.chance.choose(&[vec![Rc::clone(&scene.victim)], scene.world.members()]);
+    nodes.iter().for_each(|node| node.machine.set_stalls(Some(Stalls { one_in, longest })));
+    scene.last().await;
+    nodes.iter().for_each(|node| node.machine.set_stalls(None));
+}
+
+async fn power_cut(scene: &Scene<'_>) {
+    let _down = scene.victim.hold();
+    scene.victim.machine.cut_power(scene.power_loss());
+    scene.last().await;
+}
+
+/// All members lose their power, and come back one after the other.
+async fn blackout(scene: &Scene<'_>) {
+    let members = scene.world.members();
+    let holds: Vec<_> =
+        scene.chance.sample(&members, members.len()).iter().map(Node::hold).collect();
+    members.iter().for_each(|member| member.machine.cut_power(scene.power_loss()));
+    for hold in holds {
+        sleep(scene.chance.up_to(scene.duration / members.len() as u32)).await;
+        drop(hold);
+    }
+}
+
+async fn cut_links(scene: &Scene<'_>) {
+    scene.change_links(Link { is_cut: true, ..Link::default() }).await;
+}
+
+async fn slow_links(scene: &Scene<'_>) {
+    let latency = scene.chance.choose(&[10, 100, 700]) * MILLISECOND;
+    scene.change_links(Link { is_cut: false, latency }).await;
+}
+
+/// The links between all members come and go.
+async fn flapping_links(scene: &Scene<'_>) {
+    let machines: Vec<_> = scene.world.members().iter().map(|member| member.machine).collect();
+    let set_all = |is_cut: &dyn Fn() -> bool| {
+        for from in &machines {
+            for to in machines.iter().filter(|to| *to != from) {
+                from.set_link(*to, Link { is_cut: is_cut(), ..Link::default() });
+            }
+        }
+    };
+    scene.repeat(2 * SECOND, || set_all(&|| scene.chance.one_in(3))).await;
+    set_all(&|| false);
+}
+
+async fn reset_connections(scene: &Scene<'_>) {
+    scene.hit_connections(|_| true, Connection::reset).await;
+}
+
+async fn forgotten_connections(scene: &Scene<'_>) {
+    scene.hit_connections(|_| true, Connection::forget).await;
+}
+
+/// Requests and messages arrive late, often after their senders have given up and sent newer ones.
+async fn delayed_connections(scene: &Scene<'_>) {
+    let delay_max = scene.chance.choose(&[SECOND, 20 * SECOND]);
+    scene
+        .hit_connections(
+            |_| true,
+            |connection| connection.hold_incoming(scene.chance.up_to(delay_max)),
+        )
+        .await;
+}
+
+/// Only between members: the protocols of clients rely on TCP or TLS for that.
+async fn flipped_bits(scene: &Scene<'_>) {
+    let is_of_peers = |connection: &Connection| {
+        [connection.local.port(), connection.remote.port()].contains(&PEER_PORT)
+    };
+    scene.hit_connections(is_of_peers, Connection::corrupt).await;
+}
+
+async fn slow_disk(scene: &Scene<'_>) {
+    scene
+        .change_disk(DiskState::Working(scene.chance.choose(&[20, 200, 2000]) * MILLISECOND))
+        .await;
+}
+
+async fn hung_disk(scene: &Scene<'_>) {
+    scene.change_disk(DiskState::Hung).await;
+}
+
+async fn failing_disk(scene: &Scene<'_>) {
+    let _may_end = scene.victim.excuse(&DISK_EXITS);
+    scene.change_disk(scene.chance.choose(&[DiskState::Failing, DiskState::FailingSyncs])).await;
+}
+
+async fn full_disk(scene: &Scene<'_>) {
+    let _may_end = scene.victim.excuse(&DISK_EXITS);
+    scene.victim.machine.fill_disk(Some(scene.chance.choose(&[
+        0,
+        100 << 10,
+        100 << 20,
+        600 << 20,
+    ])));
+    scene.last().await;
+    scene.victim.machine.fill_disk(None);
+}
+
+async fn wrong_clock(scene: &Scene<'_>) {
+    let seconds = scene.chance.choose(&[2, 600, 2 * 86_400, 400 * 86_400]);
+    scene.victim.machine.set_wall_offset_ms(scene.chance.choose(&[-1000, 1000]) * seconds);
+    scene.last().await;
+    scene.victim.machine.set_wall_offset_ms(0);
+}

@@ -1,0 +1,117 @@
+//! One run, from the first start to the last check.
+
+use crate::chance::Chance;
+use crate::clients::Client;
+use crate::operator::Operator;
+use crate::plan::Plan;
+use crate::promise::Promise;
+use crate::session::Sessions;
+use crate::workloads::Workload;
+use crate::world::World;
+use crate::{episode, log};
+use std::fmt;
+use std::rc::Rc;
+use std::time::Duration;
+use synod_sim_os::{PowerLoss, Trace, elapsed, simulate, trace};
+use tokio::task::{LocalSet, spawn_local};
+use tokio::time::sleep;
+use tracing::info;
+use tracing::level_filters::LevelFilter;
+
+/// Episodes go on until a run has had this time, and this many faults.
+const DURATION_MIN: Duration = Duration::from_mins(1);
+const FAULTS_MIN: usize = 2;
+
+/// The clients go on until they have had this many writes acknowledged, for [`WRITES_WAIT_MAX`] after the episodes.
+const WRITES_MIN: u64 = 500;
+const WRITES_WAIT_MAX: Duration = Duration::from_mins(3);
+
+/// What a run has done that has broken no promise.
+#[derive(Clone, Copy, Debug)]
+pub struct Summary {
+    duration: Duration,
+    faults: usize,
+    acknowledged_writes: u64,
+    trace: Trace,
+}
+
+impl fmt::Display for Summary {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { duration, faults, acknowledged_writes, trace } = self;
+        let seconds = duration.as_secs();
+        write!(
+            formatter,
+            "{seconds} s, {faults} faults, {acknowledged_writes} writes, trace {trace}"
+        )
+    }
+}
+
+/// Carries out a plan, and prints its log up to `level`. A process can do that once. It ends with exit code 1 if a promise is broken.
+#[must_use]
+pub fn run(plan: &Plan, level: LevelFilter) -> Summary {
+    log::set_up(level);
+    simulate(plan.seed, || {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+        let runtime = runtime.expect("the simulated system has descriptors");
+        LocalSet::new().block_on(&runtime, carry_out(plan))
+    })
+}
+
+async fn carry_out(plan: &Plan) -> Summary {
+    let world = World::new(plan.seed, plan.shape.clone());
+    let operator = Rc::new(Operator::new(&world));
+    spawn_local(Rc::clone(&operator).supervise());
+    let sessions = Sessions::start(&world, &plan.workloads);
+
+    let mut faults = 0;
+    for (number, planned) in (1..).zip(&plan.episodes) {
+        if elapsed() >= DURATION_MIN && faults >= FAULTS_MIN {
+            break;
+        }
+        info!("episode {number}: {planned}");
+        episode::run(planned, &operator, &sessions).await;
+        faults += planned.faults.len();
+    }
+
+    info!("all faults are over");
+    operator.await_health().await;
+    sessions.await_progress_of_all().await;
+    let deadline = elapsed() + WRITES_WAIT_MAX;
+    let has_enough = || elapsed() >= DURATION_MIN && world.acknowledged_writes.get() >= WRITES_MIN;
+    while !has_enough() && elapsed() < deadline {
+        sleep(Duration::from_secs(1)).await;
+    }
+    let workloads = sessions.stop();
+    check_at_every_member(&world, &workloads).await;
+    operator.verify_replicas().await;
+    lose_power_and_a_member(&operator, &world.chance).await;
+    check_at_every_member(&world, &workloads).await;
+
+    let acknowledged_writes = world.acknowledged_writes.get();
+    Summary { duration: elapsed(), faults, acknowledged_writes, trace: trace() }
+}
+
+async fn check_at_every_member(world: &Rc<World>, workloads: &[(&str, Rc<dyn Workload>)]) {
+    for member in world.members() {
+        let client = Client::at(world, &member);
+        for (name, workload) in workloads {
+            let what = format!("read all of {name} at {}", member.name);
+            world.until(Promise::Progress, &what, async || workload.check(&client).await).await;
+        }
+    }
+}
+
+/// A healthy cluster survives both at once.
+async fn lose_power_and_a_member(operator: &Operator, chance: &Chance) {
+    operator.await_health().await;
+    let mut members = operator.world.members.borrow_mut();
+    for member in members.iter() {
+        member.machine.cut_power(chance.choose(&[PowerLoss::All, PowerLoss::Some]));
+    }
+    info!("all machines have lost their power");
+    if members.len() >= 3 {
+        let index = chance.below(members.len());
+        let lost = members.remove(index);
+        info!("{} is lost for good", lost.name);
+    }
+}
