@@ -172,7 +172,7 @@ impl Leaving {
         let Some((note, written)) = StoreNote::read(meta, store)? else {
             return Ok(Self::Allowed(same_note(Revision(0))));
         };
-        let rows = SlotTable::read(meta)?.map_or(Revision(0), |table| table.newest_version());
+        let rows = SlotTable::read_version(meta)?.unwrap_or(Revision(0));
         Ok(match note.hand_over.filter(|it| it.rows == rows && it.members == *members) {
             None => Self::Comparing,
             Some(HandOver { unconfirmed: 0, .. }) => {

@@ -76,6 +76,16 @@ impl SlotTable {
         Ok(Some(Self { rows, written: found.iter().map(|found| found.mod_revision).collect() }))
     }
 
+    /// The [newest version](Self::newest_version) of the table in `meta`, if there is one. It tells whether a table that was read before
+    /// is still current, and decodes no row.
+    ///
+    /// # Errors
+    /// The state cannot be read.
+    pub fn read_version(meta: &Reader) -> Result<Option<Revision>, ReadError> {
+        let pages = meta.range(&Range { keys_only: true, ..Range::of(Self::pages()) })?.keys;
+        Ok(pages.iter().map(|page| page.mod_revision).max())
+    }
+
     /// The command that creates a table of so many slots, unless there is one; `None` without members.
     ///
     /// # Panics

@@ -7,7 +7,7 @@ use crate::calls::NodeCalls;
 use crate::comparison::Disputes;
 use crate::events::EventLog;
 use crate::gossip::{Broadcasts, Neighbours};
-use crate::groups::{CompleteServices, Routes};
+use crate::groups::{CompleteServices, KnownSlots, Routes};
 use crate::key_spaces::LocalKeySpaces;
 use crate::peer_admission::PeerAdmission;
 use std::collections::BTreeSet;
@@ -45,6 +45,7 @@ pub(crate) struct HandleShared {
     pub(crate) events: EventLog,
     pub(crate) key_spaces: LocalKeySpaces,
     pub(crate) routes: Routes,
+    pub(crate) slots: KnownSlots,
     pub(crate) complete_services: CompleteServices,
     pub(crate) disputes: Disputes,
     /// The groups in which this member was found to differ from the majority.

@@ -20,7 +20,7 @@ use crate::data::{Data, check_may_found, install};
 use crate::error::{StartError, StartErrorCause};
 use crate::events::EventLog;
 use crate::gossip::{Broadcasts, Neighbours};
-use crate::groups::{CompleteServices, MemberLocator, Routes};
+use crate::groups::{CompleteServices, KnownSlots, MemberLocator, Routes};
 use crate::handle::{HandleShared, NodeHandle};
 use crate::identity::Identity;
 use crate::join;
@@ -180,6 +180,7 @@ fn run(
         events: EventLog::default(),
         key_spaces: LocalKeySpaces::new(config.key_space_listen_hosts.clone()),
         routes: Routes::default(),
+        slots: KnownSlots::default(),
         complete_services: CompleteServices::default(),
         disputes: Disputes::default(),
         quarantined: watch::Sender::new(quarantined),

@@ -32,8 +32,8 @@ impl NodeHandle {
 
     /// Has a cluster that is founded with five or more machines wait for five copies.
     async fn choose_first_copies(&self) -> Result<(), Failure> {
-        let slots = SlotTable::read(&self.host().status().meta().reader()).map_err(unreadable)?;
-        if slots.is_some() {
+        let meta = self.host().status().meta().reader();
+        if SlotTable::read_version(&meta).map_err(unreadable)?.is_some() {
             return Ok(());
         }
         if let Some(command) = Copies::command_at_founding(self.founding_size()) {

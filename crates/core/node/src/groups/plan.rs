@@ -43,7 +43,7 @@ impl NodeHandle {
     async fn move_slots(&self, has_plan: bool) -> Result<bool, Failure> {
         let (members, reachable) = self.voters(Replicas::Few)?;
         let (records, meta) = (self.group_records()?, self.host().status().meta().reader());
-        let next = match SlotTable::read(&meta).map_err(unreadable)? {
+        let next = match self.shared.slots.read(&meta).map_err(unreadable)? {
             None => SlotTable::create(&records, &members, SLOTS),
             Some(table) => match table.next_repairs(&records, &members) {
                 // Repairs wait for no member.

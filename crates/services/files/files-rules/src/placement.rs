@@ -41,6 +41,17 @@ impl Placement {
         }
     }
 
+    /// Whether [`Placement::new`] would return this for a table with this newest version.
+    #[must_use]
+    pub fn is_made_of(
+        &self,
+        version: Revision,
+        members: &BTreeSet<StoreId>,
+        copies: Copies,
+    ) -> bool {
+        self.version == version && self.members == *members && self.copies == copies
+    }
+
     /// The members.
     #[must_use]
     pub fn members(&self) -> &BTreeSet<StoreId> {

@@ -116,10 +116,18 @@ impl Cluster {
         if let Some((_, placement)) = known.as_ref().filter(|(read, _)| *read >= meta.revision()) {
             return Ok(Arc::clone(placement));
         }
-        let table = SlotTable::read(&meta)?.ok_or(NO_TABLE)?;
+        let version = SlotTable::read_version(&meta)?.ok_or(NO_TABLE)?;
         let joined = self.meta.members().into_iter().filter(|member| !member.name.is_empty());
         let members = joined.map(|it| StoreId(it.id)).collect();
-        let placement = Arc::new(Placement::new(&table, members, Copies::read(&meta)?));
+        let copies = Copies::read(&meta)?;
+        let placement = match known.as_ref() {
+            // Most changes of group 0 are about something else.
+            Some((_, last)) if last.is_made_of(version, &members, copies) => Arc::clone(last),
+            _ => {
+                let table = SlotTable::read(&meta)?.ok_or(NO_TABLE)?;
+                Arc::new(Placement::new(&table, members, copies))
+            }
+        };
         // Members that cannot be read look like none, and one copy would be a quorum of those.
         if placement.members().is_empty() {
             return Err(STARTING);
