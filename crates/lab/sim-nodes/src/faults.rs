@@ -1,18 +1,25 @@
 //! The faults. Each is a function that begins it, waits in [`Scene::last`], and ends it.
 
 use crate::chance::Chance;
-use crate::cluster::{Node, PEER_PORT};
+use crate::cluster::{DATA_DIRECTORY, Node, PEER_PORT};
 use crate::session::Sessions;
 use crate::world::World;
 use futures::future::LocalBoxFuture;
+use std::cell::Cell;
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::Duration;
+use std::{fs, io};
 use synod_cli::exit::Exit;
 use synod_sim_os::{Connection, DiskState, Link, PowerLoss, Process, Stalls};
 use tokio::time::sleep;
+use tracing::info;
 
 const MILLISECOND: Duration = Duration::from_millis(1);
 const SECOND: Duration = Duration::from_secs(1);
+
+/// The starts of a crash loop. Each takes memory that a killed process never frees.
+const STARTS_MAX: u32 = 8;
 
 /// How a node may end while its disk fails or is full, also during its start.
 const DISK_EXITS: [Exit; 2] = [Exit::Disk, Exit::CannotStart];
@@ -53,6 +60,7 @@ pub(crate) const FAULTS: &[Fault] = &[
     fault!(hung_disk, spares_majority: true),
     fault!(full_disk, spares_majority: true),
     fault!(failing_disk, spares_majority: true),
+    fault!(damaged_file, spares_majority: false),
     fault!(wrong_clock, spares_majority: true),
 ];
 
@@ -142,9 +150,7 @@ async fn kill(scene: &Scene<'_>) {
 /// Ends the victim again and again, often during its start.
 async fn crash_loop(scene: &Scene<'_>) {
     let (victim, interval_max) = (&scene.victim, scene.chance.choose(&[50 * MILLISECOND, SECOND]));
-    let starts = std::cell::Cell::new(0);
-    /// Each start costs memory that a killed process never frees.
-    const STARTS_MAX: u32 = 8;
+    let starts = Cell::new(0);
     let crash = || {
         if starts.get() < STARTS_MAX {
             starts.update(|starts| starts + 1);
@@ -270,6 +276,48 @@ async fn full_disk(scene: &Scene<'_>) {
     ])));
     scene.last().await;
     scene.victim.machine.fill_disk(None);
+}
+
+/// A bit flips in a file of an engine or of chunks, or the file is cut or removed. It is always on the same member.
+async fn damaged_file(scene: &Scene<'_>) {
+    if scene.world.shape.size < 3 {
+        return;
+    }
+    let victim = scene.world.damaged.get_or_init(|| Rc::clone(&scene.victim));
+    let damage = || -> io::Result<()> {
+        let folder =
+            Path::new(DATA_DIRECTORY).join(scene.chance.choose(&["groups", "chunks/segments"]));
+        let Some(path) = scene.chance.sample(&files_below(&folder)?, 1).pop() else {
+            return Ok(());
+        };
+        let mut bytes = fs::read(&path)?;
+        let (how, at) = (
+            scene.chance.choose(&["flip", "flip", "cut", "remove"]),
+            scene.chance.below(bytes.len().max(1)),
+        );
+        info!("{how} {} of {} at {at} of {}", path.display(), victim.name, bytes.len());
+        match how {
+            "remove" => return fs::remove_file(path),
+            "cut" => bytes.truncate(at),
+            _ => bytes.iter_mut().skip(at).take(1).for_each(|byte| *byte ^= 1),
+        }
+        fs::write(path, bytes)
+    };
+    if let Err(error) = victim.machine.visit(damage) {
+        info!("nothing is damaged: {error}");
+    }
+    if scene.chance.one_in(2) {
+        victim.kill();
+    }
+    scene.last().await;
+}
+
+fn files_below(path: &Path) -> io::Result<Vec<PathBuf>> {
+    if path.is_file() {
+        return Ok(vec![path.to_owned()]);
+    }
+    let lists = fs::read_dir(path)?.map(|entry| files_below(&entry?.path()));
+    Ok(lists.collect::<io::Result<Vec<_>>>()?.concat())
 }
 
 async fn wrong_clock(scene: &Scene<'_>) {

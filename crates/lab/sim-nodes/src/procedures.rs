@@ -112,7 +112,8 @@ async fn remove_member(operator: &Operator, chance: &Chance) {
     if operator.world.members().len() <= operator.world.shape.size.max(3) {
         add(operator).await;
     }
-    if chance.one_in(2) {
+    // In a smaller cluster, its replicas would have nowhere to go.
+    if operator.world.members().len() > 3 && chance.one_in(2) {
         let drain = async |client: &Client| {
             let member = id_of(client, &node).await?.unwrap_or_default();
             call!(client, ClusterClient::drain, DrainRequest { member, cancel: false })

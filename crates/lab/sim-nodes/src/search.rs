@@ -9,13 +9,16 @@ use std::ops::Range;
 use std::process::{Command, ExitCode, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc;
+use std::thread;
 use std::time::{Duration, Instant};
-use std::{env, thread};
 use synod_sim_os::bind_to_core;
 use tracing::level_filters::LevelFilter;
 
 /// A run takes seconds. One that takes this long in real time has a thread that spins.
 const RUN_TIMEOUT: Duration = Duration::from_mins(3);
+
+/// This program, also once a build has replaced its file.
+const OWN_PROGRAM: &str = "/proc/self/exe";
 
 /// Search for faults of real nodes in the simulator. Exits with 1 if a run has failed.
 #[derive(Parser)]
@@ -123,7 +126,7 @@ fn try_seed(arguments: &Arguments, seed: u64) -> Result<String, String> {
 }
 
 fn run_in_child(arguments: &Arguments, seed: u64) -> Result<String, String> {
-    let mut command = Command::new(env::current_exe().expect("the program has a path"));
+    let mut command = Command::new(OWN_PROGRAM);
     command.arg(format!("--seed={seed}")).args(part_flags(arguments)).stdout(Stdio::piped());
     let mut child = command.spawn().expect("the program can start itself");
     let mut stdout = child.stdout.take().expect("it is piped");

@@ -35,7 +35,7 @@ impl Sessions {
     pub(crate) fn start(world: &Rc<World>, kinds: &[WorkloadKind]) -> Self {
         let (mut workloads, mut sessions, mut tasks) = (Vec::new(), Vec::new(), Vec::new());
         for kind in kinds {
-            let workload = (kind.new)(world);
+            let workload = (kind.new)();
             let prepared = Rc::new(tokio::sync::OnceCell::new());
             for role in workload.roles() {
                 let session = Rc::new(Session {

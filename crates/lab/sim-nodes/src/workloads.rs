@@ -2,13 +2,16 @@
 
 mod backups;
 mod commits;
+mod consumer_groups;
 mod feeds;
 mod files;
 mod items;
+mod kafka_transactions;
 mod keys;
 mod leases;
 mod locks;
 mod messages;
+mod recreation;
 mod registers;
 mod rights;
 pub(crate) mod sagas;
@@ -18,7 +21,6 @@ mod znodes;
 
 use crate::clients::Client;
 use crate::failure::Attempt;
-use crate::world::World;
 use async_trait::async_trait;
 use registers::Registers;
 use std::rc::Rc;
@@ -45,32 +47,37 @@ pub(crate) trait Workload {
 pub(crate) struct WorkloadKind {
     pub(crate) name: &'static str,
     pub(crate) service: &'static str,
-    pub(crate) new: fn(&World) -> Rc<dyn Workload>,
+    pub(crate) new: fn() -> Rc<dyn Workload>,
 }
 
 const fn kind(
     name: &'static str,
     service: &'static str,
-    new: fn(&World) -> Rc<dyn Workload>,
+    new: fn() -> Rc<dyn Workload>,
 ) -> WorkloadKind {
     WorkloadKind { name, service, new }
 }
 
 pub(crate) const WORKLOADS: &[WorkloadKind] = &[
-    kind("keys", "etcd", |_| Rc::new(Registers::new(keys::Keys::DEFAULT))),
-    kind("key_space", "etcd", |_| Rc::new(Registers::new(keys::Keys::OF_TEAM))),
-    kind("watches", "etcd", |_| Rc::new(watches::Watches::default())),
-    kind("leases", "etcd", |_| Rc::new(leases::Leases)),
-    kind("locks", "etcd", |_| Rc::new(locks::Locks::default())),
-    kind("rights", "etcd", |_| Rc::new(rights::Rights::default())),
-    kind("znodes", "zookeeper", |_| Rc::new(Registers::new(znodes::Znodes))),
-    kind("ephemerals", "zookeeper", |_| Rc::new(znodes::Ephemerals)),
-    kind("files", "files", |_| Rc::new(Registers::new(files::Files))),
-    kind("messages", "streams", |_| Rc::new(messages::Messages::default())),
-    kind("feeds", "streams", |_| Rc::new(feeds::Feeds::default())),
-    kind("items", "tables", |_| Rc::new(Registers::new(items::Items))),
-    kind("transfers", "tables", |_| Rc::new(transfers::Transfers)),
-    kind("commits", "commits", |_| Rc::new(commits::Commits::default())),
-    kind("sagas", "sagas", |_| Rc::new(sagas::Sagas::start())),
-    kind("backups", "backups", |_| Rc::new(backups::Backups::start())),
+    kind("keys", "etcd", || Rc::new(Registers::new(keys::Keys::DEFAULT))),
+    kind("key_space", "etcd", || Rc::new(Registers::new(keys::Keys::OF_TEAM))),
+    kind("watches", "etcd", || Rc::new(watches::Watches::default())),
+    kind("leases", "etcd", || Rc::new(leases::Leases)),
+    kind("locks", "etcd", || Rc::new(locks::Locks::default())),
+    kind("rights", "etcd", || Rc::new(rights::Rights::default())),
+    kind("znodes", "zookeeper", || Rc::new(Registers::new(znodes::Znodes))),
+    kind("ephemerals", "zookeeper", || Rc::new(znodes::Ephemerals)),
+    kind("files", "files", || Rc::new(Registers::new(files::Files))),
+    kind("messages", "streams", || Rc::new(messages::Messages::default())),
+    kind("kafka_transactions", "streams", || {
+        Rc::new(kafka_transactions::KafkaTransactions::default())
+    }),
+    kind("consumer_groups", "streams", || Rc::new(consumer_groups::ConsumerGroups::default())),
+    kind("feeds", "streams", || Rc::new(feeds::Feeds::default())),
+    kind("items", "tables", || Rc::new(Registers::new(items::Items))),
+    kind("transfers", "tables", || Rc::new(transfers::Transfers)),
+    kind("recreation", "tables", || Rc::new(recreation::Recreation::default())),
+    kind("commits", "commits", || Rc::new(commits::Commits::default())),
+    kind("sagas", "sagas", || Rc::new(sagas::Sagas::start())),
+    kind("backups", "backups", || Rc::new(backups::Backups::start())),
 ];

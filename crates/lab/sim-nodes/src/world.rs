@@ -7,7 +7,7 @@ use crate::payload::Value;
 use crate::plan::Shape;
 use crate::promise::Promise;
 use crate::workloads::sagas;
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 use synod_sim_os::{Hardware, Machine, elapsed};
@@ -35,6 +35,8 @@ pub(crate) struct World {
     /// The machine of all clients.
     pub(crate) clients: Machine,
     pub(crate) members: RefCell<Vec<Rc<Node>>>,
+    /// The one member whose files may be damaged.
+    pub(crate) damaged: OnceCell<Rc<Node>>,
     pub(crate) acknowledged_writes: Cell<u64>,
     machines_added: Cell<usize>,
     values_drawn: Cell<Value>,
@@ -52,6 +54,7 @@ impl World {
             chance: Chance::new(!seed),
             clients: Machine::current(),
             members: RefCell::default(),
+            damaged: OnceCell::new(),
             acknowledged_writes: Cell::new(0),
             machines_added: Cell::new(0),
             values_drawn: Cell::new(0),

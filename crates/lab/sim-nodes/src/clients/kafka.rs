@@ -1,10 +1,17 @@
-//! Topics through Kafka's protocol, with the client of `synod produce` and `synod consume`.
+//! Kafka's protocol: with the client of `synod produce` and `synod consume`, and request by request.
 
 use super::{Client, TIMEOUT};
 use crate::cluster::KAFKA_PORT;
-use crate::failure::{Attempt, tolerate};
+use crate::failure::{Attempt, Failure, expect, tolerate};
 use synod_kafka_client::{Consumer, Edge, IfMissing, Offsets, Options};
+use synod_kafka_wire::find_coordinator::{FindCoordinatorRequest, FindCoordinatorResponse};
+use synod_kafka_wire::metadata::{MetadataRequest, MetadataResponse};
 use synod_kafka_wire::records::Record;
+use synod_kafka_wire::{
+    ErrorCode, Request, RequestHeader, Response, decode_response, encode_request,
+};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 /// A partition and an offset.
@@ -63,5 +70,83 @@ impl Topic {
             messages.extend(next_messages(&mut consumer).await?);
         }
         Ok(messages)
+    }
+}
+
+/// A connection that retries nothing.
+pub(crate) struct Broker {
+    socket: TcpStream,
+    requests_sent: i32,
+}
+
+/// What a coordinator is for, as `FindCoordinator` numbers it.
+#[derive(Clone, Copy)]
+pub(crate) enum Coordinated {
+    Group = 0,
+    Transaction = 1,
+}
+
+pub(crate) fn check_code(code: ErrorCode) -> Attempt {
+    expect(code.is_ok(), code.name())
+}
+
+impl Broker {
+    async fn connect(address: String) -> Attempt<Self> {
+        Ok(Self { socket: timeout(TIMEOUT, TcpStream::connect(address)).await??, requests_sent: 0 })
+    }
+
+    pub(crate) async fn coordinator(
+        client: &Client,
+        kind: Coordinated,
+        key: &str,
+    ) -> Attempt<Self> {
+        let mut any = Self::connect(client.node().address(KAFKA_PORT)).await?;
+        let request = FindCoordinatorRequest {
+            key_type: kind as i8,
+            coordinator_keys: vec![key.into()],
+            ..Default::default()
+        };
+        let found: FindCoordinatorResponse = any.ask(request).await?;
+        let coordinator = &found.coordinators[0];
+        check_code(coordinator.error_code)?;
+        Self::connect(format!("{}:{}", coordinator.host, coordinator.port)).await
+    }
+
+    /// The leaders of all partitions of a topic, in order.
+    pub(crate) async fn leaders(client: &Client, topic: Topic) -> Attempt<Vec<Self>> {
+        let mut any = Self::connect(client.node().address(KAFKA_PORT)).await?;
+        let metadata: MetadataResponse =
+            any.ask(MetadataRequest { topics: None, ..Default::default() }).await?;
+        let listed =
+            metadata.topics.iter().find(|listed| listed.name.as_deref() == Some(topic.name));
+        let mut leaders = Vec::new();
+        for partition in listed.into_iter().flat_map(|listed| &listed.partitions) {
+            let leader =
+                metadata.brokers.iter().find(|broker| broker.node_id == partition.leader_id);
+            let leader = leader.ok_or(Failure::unknown("a partition has no leader"))?;
+            leaders.push(Self::connect(format!("{}:{}", leader.host, leader.port)).await?);
+        }
+        expect(leaders.len() == topic.partitions as usize, "the topic is not listed")?;
+        Ok(leaders)
+    }
+
+    /// Sends a request of the newest version.
+    pub(crate) async fn ask<T: TryFrom<Response>>(
+        &mut self,
+        request: impl Into<Request>,
+    ) -> Attempt<T> {
+        let request = request.into();
+        self.requests_sent += 1;
+        let (api, correlation_id) = (request.api(), self.requests_sent);
+        let header =
+            RequestHeader { api, version: *api.versions().end(), correlation_id, client_id: None };
+        let exchange = async {
+            self.socket.write_all(&encode_request(&header, &request).concat()).await?;
+            let mut frame = vec![0; self.socket.read_u32().await? as usize];
+            self.socket.read_exact(&mut frame).await.map(|_| frame)
+        };
+        let frame = timeout(TIMEOUT, exchange).await??;
+        let response = decode_response(&header, frame.into()).expect("a response is well-formed");
+        Ok(T::try_from(response).ok().expect("a response is of its request's kind"))
     }
 }

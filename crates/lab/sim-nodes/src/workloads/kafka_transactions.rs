@@ -1,0 +1,174 @@
+//! Transactional producers that share their ids, and so fence each other. A consumer gets each transaction whole or not at all.
+
+use super::Workload;
+use super::messages::value_in;
+use crate::checks::History;
+use crate::clients::Client;
+use crate::clients::kafka::{Broker, Coordinated, Topic, check_code, next_messages};
+use crate::failure::{Attempt, Failure};
+use crate::payload::{Value, payload};
+use async_trait::async_trait;
+use std::collections::BTreeMap;
+use synod_kafka_client::{Consumer, Offsets, Producer};
+use synod_kafka_wire::add_partitions_to_txn::{
+    AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, AddPartitionsToTxnTopic,
+};
+use synod_kafka_wire::end_txn::{EndTxnRequest, EndTxnResponse};
+use synod_kafka_wire::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
+use synod_kafka_wire::produce::{
+    PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData,
+};
+use synod_kafka_wire::records::{BatchBuilder, Codec, Record, Sequence, set_sequence};
+
+const TOPIC: Topic = Topic { name: "transactions", partitions: 2 };
+const IDS: [&str; 4] = ["a", "b", "c", "d"];
+const TRANSACTION_TIMEOUT_MS: i32 = 5000;
+
+/// Where a batch has the low byte of its attributes, and the bit that makes it transactional.
+const ATTRIBUTES_AT: usize = 22;
+const TRANSACTIONAL: u8 = 1 << 4;
+
+#[derive(Default)]
+pub(super) struct KafkaTransactions {
+    history: History,
+}
+
+/// One epoch of a transactional id. It ends with the first error.
+struct Transactor {
+    id: &'static str,
+    coordinator: Broker,
+    leaders: Vec<Broker>,
+    /// That of the next batch, in every partition.
+    sequence: Sequence,
+}
+
+fn batch_of(value: Option<Value>) -> BatchBuilder {
+    let mut batch = BatchBuilder::default();
+    batch.push(&Record {
+        timestamp: -1,
+        value: value.map(|value| payload(value, 0)),
+        ..Record::default()
+    });
+    batch
+}
+
+impl Transactor {
+    async fn start(client: &Client) -> Attempt<Self> {
+        let id = client.chance.choose(&IDS);
+        let mut coordinator = Broker::coordinator(client, Coordinated::Transaction, id).await?;
+        let request = InitProducerIdRequest {
+            transactional_id: Some(id.into()),
+            transaction_timeout_ms: TRANSACTION_TIMEOUT_MS,
+            ..Default::default()
+        };
+        let started: InitProducerIdResponse = coordinator.ask(request).await?;
+        check_code(started.error_code)?;
+        let sequence =
+            Sequence { producer_id: started.producer_id, epoch: started.producer_epoch, first: 0 };
+        Ok(Self { id, coordinator, leaders: Broker::leaders(client, TOPIC).await?, sequence })
+    }
+
+    /// Opens a transaction, and sends a message to each partition.
+    async fn send(&mut self, value: Value) -> Attempt {
+        let partitions = Vec::from_iter(0..TOPIC.partitions);
+        let request = AddPartitionsToTxnRequest {
+            v3_and_below_transactional_id: self.id.into(),
+            v3_and_below_producer_id: self.sequence.producer_id,
+            v3_and_below_producer_epoch: self.sequence.epoch,
+            v3_and_below_topics: vec![AddPartitionsToTxnTopic {
+                name: TOPIC.name.into(),
+                partitions,
+            }],
+        };
+        let added: AddPartitionsToTxnResponse = self.coordinator.ask(request).await?;
+        for result in &added.results_by_topic_v3_and_below[0].results_by_partition {
+            check_code(result.partition_error_code)?;
+        }
+        let mut batch = batch_of(Some(value)).finish(Codec::None, self.sequence).to_vec();
+        batch[ATTRIBUTES_AT] |= TRANSACTIONAL;
+        set_sequence(&mut batch, self.sequence);
+        for (index, leader) in (0..).zip(&mut self.leaders) {
+            let partition_data =
+                vec![PartitionProduceData { index, records: Some(batch.clone().into()) }];
+            let request = ProduceRequest {
+                transactional_id: Some(self.id.into()),
+                acks: -1,
+                timeout_ms: TRANSACTION_TIMEOUT_MS,
+                topic_data: vec![TopicProduceData { name: TOPIC.name.into(), partition_data }],
+            };
+            let produced: ProduceResponse = leader.ask(request).await?;
+            check_code(produced.responses[0].partition_responses[0].error_code)?;
+        }
+        self.sequence.first += 1;
+        Ok(())
+    }
+
+    async fn end(&mut self, committed: bool) -> Attempt {
+        let Sequence { producer_id, epoch: producer_epoch, .. } = self.sequence;
+        let request = EndTxnRequest {
+            transactional_id: self.id.into(),
+            producer_id,
+            producer_epoch,
+            committed,
+        };
+        check_code(self.coordinator.ask::<EndTxnResponse>(request).await?.error_code)
+    }
+}
+
+/// Appends a message without a value to each partition, and reads up to those. So every earlier transaction has ended.
+async fn read_all(client: &Client) -> Attempt<BTreeMap<String, Value>> {
+    let (producer, mut ends) =
+        (Producer::start(&client.kafka(), TOPIC.name, Codec::None), Offsets::new());
+    for partition in 0..TOPIC.partitions {
+        ends.insert(partition, producer.send(partition, batch_of(None)).await.offset().await?);
+    }
+    let starts = ends.keys().map(|partition| (*partition, 0)).collect();
+    let (mut consumer, mut all) =
+        (Consumer::new(&client.kafka(), TOPIC.name, starts), BTreeMap::new());
+    while consumer.positions().iter().any(|(partition, offset)| *offset <= ends[partition]) {
+        for ((partition, offset), record) in next_messages(&mut consumer).await? {
+            if record.value.is_some() {
+                let value = value_in(&record);
+                let is_new = all.insert(format!("{partition} {value}"), value).is_none();
+                require!(History, is_new, "{value} is in partition {partition} again, at {offset}");
+            }
+        }
+    }
+    Ok(all)
+}
+
+#[async_trait(?Send)]
+impl Workload for KafkaTransactions {
+    async fn prepare(&self, client: &Client) -> Attempt {
+        TOPIC.create(client).await
+    }
+
+    fn roles(&self) -> &'static [&'static str] {
+        &["producer", "producer", "producer"]
+    }
+
+    async fn work(&self, _: &str, client: &Client) -> Attempt {
+        let mut transactor = Transactor::start(client).await?;
+        loop {
+            let value = client.world.new_value();
+            if client.chance.one_in(4) {
+                // The history lacks its value, so no read may show it.
+                transactor.send(value).await?;
+                transactor.end(false).await?;
+            } else {
+                let names = (0..TOPIC.partitions).map(|partition| format!("{partition} {value}"));
+                let request = async {
+                    let sent = transactor.send(value).await;
+                    sent.map_err(|failure| Failure::NotDone(failure.to_string()))?;
+                    transactor.end(true).await
+                };
+                self.history.write_all(client, (names.collect(), value), request).await?;
+            }
+            client.succeeded().await;
+        }
+    }
+
+    async fn check(&self, client: &Client) -> Attempt {
+        self.history.read_all_and_check(client, read_all(client)).await
+    }
+}
