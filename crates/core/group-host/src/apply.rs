@@ -97,7 +97,8 @@ impl ApplyQueues {
     }
 
     fn release(&self, bytes: usize) {
-        self.bytes.fetch_sub(bytes, Ordering::Relaxed);
+        let before = self.bytes.fetch_sub(bytes, Ordering::Relaxed);
+        assert!(before >= bytes, "only bytes that were queued are released");
     }
 
     /// Has the threads end after their current turns, and drop all groups and tasks.

@@ -121,7 +121,8 @@ impl Core {
     fn dispatch(&mut self, batch: InboxBatch) {
         for (id, group) in batch.hosted {
             self.active.insert(id);
-            self.groups.insert(id, *group);
+            let known = self.groups.insert(id, *group);
+            assert!(known.is_none(), "the core has one replica of a group");
         }
         if batch.log_failed {
             let ids: Vec<GroupId> = self.groups.keys().copied().collect();

@@ -84,6 +84,8 @@ impl History {
 
 impl Kept {
     fn add(&mut self, index: LogIndex, digest: Option<u64>) {
+        let follows = self.dense.back().is_none_or(|last| last.index.next() == index);
+        assert!(follows, "every applied entry leaves one digest, in order");
         let point = HistoryPoint { index, digest: digest.unwrap_or(0) };
         push(&mut self.dense, point);
         if index.0.is_multiple_of(SPARSE_STEP) {

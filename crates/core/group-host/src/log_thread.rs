@@ -210,6 +210,8 @@ impl LogThread {
             trace_point::record("log has synced");
             self.report(unsynced, synced);
         }
+        assert!(unsynced.responses.is_empty(), "no response waits for a later write's sync");
+        assert!(unsynced.installed.is_empty(), "no installation waits for a later write's sync");
         *self.timings.log_busy_since() = None;
         self.queue.release(bytes);
         self.read(reads)

@@ -68,7 +68,8 @@ impl<T> Queue<T> {
 
     /// Reports that the consumer is done with items of this size.
     pub(crate) fn release(&self, bytes: usize) {
-        self.bytes.fetch_sub(bytes, Ordering::Relaxed);
+        let before = self.bytes.fetch_sub(bytes, Ordering::Relaxed);
+        assert!(before >= bytes, "only bytes that were pushed are released");
     }
 
     /// Waits for items, at most for `wait_max` if given, and takes them all.

@@ -101,7 +101,10 @@ impl Requests {
     pub(crate) fn applied(&self, results: impl Iterator<Item = (RequestId, Applied)>) {
         let (mut answers, ended) = (Answers::new(), Some(Instant::now()));
         for (id, applied) in results {
-            if let Some((Waiter::Propose(recipient, _permit), timeline)) = self.take(id) {
+            let Some((waiter, timeline)) = self.take(id) else { continue };
+            let has_proposed = matches!(waiter, Waiter::Propose(..) | Waiter::Keeper);
+            assert!(has_proposed, "only a proposal gets the result of an entry");
+            if let Waiter::Propose(recipient, _permit) = waiter {
                 answers.push((recipient, (Ok(applied), Timeline { ended, ..timeline })));
             }
         }
@@ -128,6 +131,9 @@ impl Requests {
     /// Answers a request, except that the answer to a read is added to `reads`. Returns the id of a lease keeper's own request.
     fn end(&self, id: RequestId, outcome: Outcome, reads: &mut Answers<()>) -> Option<RequestId> {
         let (waiter, mut timeline) = self.take(id)?;
+        if matches!(outcome, Outcome::ReadReady) {
+            assert!(matches!(waiter, Waiter::Read(..)), "only a read becomes ready");
+        }
         timeline.ended = Some(Instant::now());
         match waiter {
             Waiter::Propose(recipient, _permit) => {
@@ -158,9 +164,11 @@ impl Requests {
 
     /// Answers a question.
     pub(crate) fn answer(&self, id: RequestId, answer: Bytes) {
-        if let Some((Waiter::Ask(sender, _permit), _)) = self.take(id) {
-            let _ = sender.send(Ok(answer));
-        }
+        let Some((waiter, _)) = self.take(id) else { return };
+        let Waiter::Ask(sender, _permit) = waiter else {
+            unreachable!("only a question gets an answer")
+        };
+        let _ = sender.send(Ok(answer));
     }
 
     /// Drops every waiter, which ends its request, and accepts no further ones.

@@ -56,10 +56,17 @@ impl CoreStatus {
     }
 
     fn update(&mut self, group: &Group) {
+        let replica = group.replica();
+        assert!(replica.promised() >= self.promised, "the published promise never decreases");
+        assert!(
+            replica.committed() >= self.group.committed,
+            "the published commit index never decreases"
+        );
+
         group.update_status(&mut self.group);
-        self.first_index = group.replica().first_index();
-        self.promised = group.replica().promised();
-        self.last_term = group.replica().last_ballot().round;
+        self.first_index = replica.first_index();
+        self.promised = replica.promised();
+        self.last_term = replica.last_ballot().round;
     }
 }
 
@@ -137,7 +144,8 @@ impl SharedStatus {
     /// Forgets a group that the node leaves, but for what it must keep.
     pub(crate) fn leave(&self, group: GroupId, left: LeftGroup) {
         let mut groups = self.lock_to_change();
-        groups.hosted.remove(&group);
+        let hosted = groups.hosted.remove(&group);
+        assert!(hosted.is_some(), "a node leaves only a group that it hosts");
         groups.left.insert(group, left);
     }
 
@@ -337,7 +345,8 @@ impl SharedGroup {
 
     /// Counts entries that are applied.
     pub(crate) fn applied(&self, bytes: usize) {
-        self.bytes_to_apply.fetch_sub(bytes, Ordering::Relaxed);
+        let before = self.bytes_to_apply.fetch_sub(bytes, Ordering::Relaxed);
+        assert!(before >= bytes, "only entries that the core has passed on are applied");
     }
 
     /// Counts entries that the core has been told are applied. It ignores a report that later ones are flushed.

@@ -104,7 +104,8 @@ impl Work {
                         self.thread.queue.release(bytes);
                     }
                     SnapshotTask::Host(group, generation) => {
-                        self.thread.newest.insert(group, generation);
+                        let known = self.thread.newest.insert(group, generation);
+                        assert!(known.is_none(), "a group is left before it is hosted again");
                     }
                     SnapshotTask::Leave(group, generation, removed) => {
                         self.leave(group, generation)?;
@@ -112,6 +113,12 @@ impl Work {
                         let _ = removed.map(|removed| removed.send(()));
                     }
                     SnapshotTask::Drop(group, generation) => {
+                        let newest = self.thread.newest.get(&group);
+                        assert_ne!(
+                            newest,
+                            Some(&generation),
+                            "the newest generation is not dropped"
+                        );
                         let dropped = self.drop_all(group, generation);
                         self.survive_damage(group, dropped)?;
                     }

@@ -216,6 +216,11 @@ impl StateMachine {
             }
             ApplyTask::Switch(..) if self.is_halted => {}
             ApplyTask::Switch(generation, index) => {
+                assert_ne!(generation, self.generation, "the generation in use is not dropped");
+                assert!(
+                    index >= self.key_space.applied(),
+                    "a snapshot takes back no applied entry"
+                );
                 let before = self.generation;
                 self.switch(threads, Arc::clone(&self.engine), generation, index)?;
                 threads.snapshots.push(SnapshotTask::Drop(self.group, before), 0);

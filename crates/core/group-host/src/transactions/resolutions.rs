@@ -65,7 +65,8 @@ impl Transactions {
             let resolver = |config, seed, now| resolve(config, seed, now, group, owner);
             let resolution = transactions.run(None, resolver).await;
             // Removed before the result is published: later requests need a new resolver.
-            transactions.shared.resolutions.lock().remove(&key);
+            let entry = transactions.shared.resolutions.lock().remove(&key);
+            assert!(entry.is_some(), "only its own task removes a resolver");
             if let Some(resolution) = resolution {
                 sender.send_replace(Some(resolution));
             }

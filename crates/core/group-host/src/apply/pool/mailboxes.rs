@@ -113,6 +113,8 @@ impl<A: Copy + Ord, C, T> Mailboxes<A, C, T> {
         let Some(mailbox) = self.all.get_mut(&address).filter(|it| it.number == number) else {
             return Some(consumer);
         };
+        assert!(mailbox.consumer.is_none(), "a mailbox has one turn at a time");
+        assert!(!mailbox.is_ready, "a mailbox is not ready during its turn");
         mailbox.consumer = Some(consumer);
         if next == Next::Again || !mailbox.tasks.is_empty() {
             mailbox.make_ready(address, &mut self.ready);
