@@ -118,6 +118,9 @@ impl Outbox {
             let Some(group) = waiting.turns.pop_front() else { break };
             bytes += waiting.take_turn(group, &mut batch);
         }
+        if waiting.turns.is_empty() {
+            assert_eq!((waiting.frames, waiting.bytes), (0, 0), "every queued frame gets a turn");
+        }
         batch
     }
 }
@@ -147,7 +150,8 @@ impl Waiting {
 
     /// Moves the next frames of a group to `batch`, and returns their size.
     fn take_turn(&mut self, id: GroupId, batch: &mut Vec<Frame>) -> usize {
-        let Some(group) = self.groups.get_mut(&id) else { return 0 };
+        let group = self.groups.get_mut(&id).expect("a group that has a turn is kept");
+        assert!(!group.frames.is_empty(), "only a group with frames has a turn");
         let mut taken = 0;
         while taken < OUTBOX_TURN_BYTES
             && let Some(frame) = group.frames.pop_front()
@@ -158,6 +162,11 @@ impl Waiting {
         }
         group.bytes -= taken;
         self.bytes -= taken;
+        assert_eq!(
+            group.frames.is_empty(),
+            group.bytes == 0,
+            "a group counts the bytes of its frames"
+        );
         if !group.frames.is_empty() {
             self.turns.push_back(id);
         } else if group.frames.capacity() > OUTBOX_KEPT_FRAMES_MAX

@@ -155,7 +155,10 @@ async fn exchange<F: Framing>(
     // Without it, the stream only costs more CPU time.
     _ = stream.move_to_current_runtime();
     let (read_half, write_half) = stream.into_split();
-    let take_request = |id| Some((id, state.lock().waiting.get_mut(&id)?.request.take()?));
+    let take_request = |id| {
+        let request = state.lock().waiting.get_mut(&id)?.request.take();
+        Some((id, request.expect("a request is queued once")))
+    };
     tokio::select! {
         ended = write_all(framing, write_half, queued, take_request) => ended,
         ended = read_responses(framing, read_half, state) => ended,

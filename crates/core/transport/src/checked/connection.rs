@@ -242,6 +242,7 @@ impl Connection {
     }
 
     fn handle(&mut self, frame: Option<Frame>) -> io::Result<()> {
+        assert!(self.received.is_empty(), "no frame replaces bytes that the service has not read");
         let Some(Frame { kind, body, .. }) = frame else {
             self.remote = Remote::Closed;
             return Ok(());
