@@ -40,7 +40,8 @@ pub(crate) async fn migrate(
     }
     wait_for_members(admission, others, old).await?;
     identity.save_cluster_version(ClusterVersion::MIN).map_err(StartErrorCause::Identity)?;
-    admission.cluster_version().send_replace(ClusterVersion::MIN);
+    let published = admission.cluster_version().send_replace(ClusterVersion::MIN);
+    assert_eq!(published, old, "the published version is that of the identity file");
     info!(from = old.number(), to = ClusterVersion::MIN.number(), "the data directory is migrated");
     Ok(())
 }

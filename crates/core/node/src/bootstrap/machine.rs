@@ -412,6 +412,10 @@ impl Bootstrap {
 
     /// Adopts the peer's cluster, if it matches this node's configuration.
     fn adopt(&mut self, peer: &Hello, record: BootstrapRecord) -> Result<(), Refusal> {
+        assert!(
+            matches!(self.stage, Stage::CollectingPeers(_)),
+            "a chosen record is never replaced"
+        );
         let fits = check_member(&record, peer).and_then(|()| self.check_record(&record));
         match fits {
             Ok(()) => {
@@ -535,6 +539,12 @@ impl Bootstrap {
         absent: &BTreeSet<String>,
     ) -> BootstrapRecord {
         let present = seen.iter().filter(|(name, _)| !absent.contains(*name));
+        let named = present.clone().count() + absent.len();
+        assert_eq!(named, self.config.list.len(), "each listed node is a member or absent");
+        let own = present.clone().find(|(name, _)| **name == self.config.name);
+        let own_store = own.map(|(_, seen)| seen.store);
+        assert_eq!(own_store, Some(self.config.store), "a founder is a member with its own store");
+
         let member = |(name, seen): (&String, &SeenPeer)| BootstrapMember {
             name: name.clone(),
             store: seen.store,

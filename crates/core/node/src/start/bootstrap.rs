@@ -66,6 +66,8 @@ pub(super) async fn wait_until_bootstrapped(
                 return Err(StartErrorCause::Bootstrap(failure.clone()));
             }
             if let Some(record) = bootstrap.record() {
+                let saved = identity.identity().bootstrap.as_ref();
+                assert_eq!(saved, Some(record), "a node runs with the record of its identity file");
                 return Ok(record.clone());
             }
         }
