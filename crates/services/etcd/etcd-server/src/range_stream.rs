@@ -124,6 +124,9 @@ impl List {
 
     /// Continues after a chunk that is not the last one.
     fn skip(&mut self, sent: &RangeReply) {
+        // A limit that reached 0 would mean that there is none.
+        let is_within_limit = self.rest.limit == 0 || sent.count < self.rest.limit;
+        assert!(is_within_limit, "the chunk that reaches the limit is the last one");
         self.sent += sent.count;
         self.rest.range = rest_after(&self.rest.range, sent);
         self.rest.limit = self.rest.limit.saturating_sub(sent.count);

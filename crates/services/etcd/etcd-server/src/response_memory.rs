@@ -30,6 +30,7 @@ pub(crate) async fn within_pool<T, F: Future<Output = Result<T, Status>>>(
             let mut state = meter.lock();
             let held = std::mem::replace(&mut state.reservation, pool.charge(0));
             if !state.is_short {
+                assert!(held.bytes() >= state.needed, "a whole response has its memory reserved");
                 return Ok((response, held));
             }
             drop(response);

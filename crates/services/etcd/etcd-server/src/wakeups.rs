@@ -99,6 +99,7 @@ impl Wakeups {
                 }
             };
             let mut streams = self.lock();
+            assert!(streams.is_followed, "one task follows the key space");
             if !can_go_on || streams.index.is_empty() {
                 streams.is_followed = false;
                 let woken = streams.index.wake_all();
@@ -192,6 +193,11 @@ impl Drop for Watches {
         let mut streams = self.wakeups.lock();
         streams.index.close(self.id);
         streams.alarms.remove(&self.id);
+        assert_eq!(
+            streams.index.is_empty(),
+            streams.alarms.is_empty(),
+            "each open stream can be woken"
+        );
     }
 }
 

@@ -69,7 +69,8 @@ impl<'a> RequestQueue<'a> {
             if self.conversation.send(frame).is_err() {
                 return;
             }
-            self.waiting_count.fetch_sub(1, Ordering::Relaxed);
+            let before = self.waiting_count.fetch_sub(1, Ordering::Relaxed);
+            assert!(before > 0, "a waiting frame is counted, so that no request overtakes it");
         }
     }
 

@@ -167,6 +167,7 @@ impl LockQueues {
 
     /// Notes that the task has ended, and makes every waiter check again.
     fn stop_following(&mut self) {
+        assert!(self.is_followed, "one task follows the deletions");
         self.is_followed = false;
         self.wake_all();
     }
@@ -240,11 +241,12 @@ impl Drop for RegisteredWaiter {
     fn drop(&mut self) {
         let mut queues = self.queues.lock();
         queues.waiters -= 1;
-        if let Some(queue) = queues.by_lock.get_mut(&self.lock) {
-            queue.waiters.remove(&self.number);
-            if queue.waiters.is_empty() {
-                queues.by_lock.remove(&self.lock);
-            }
+        let queue = queues.by_lock.get_mut(&self.lock).expect("a waiter keeps its lock's queue");
+        let own = queue.waiters.remove(&self.number);
+        assert!(own.is_some(), "a waiter is registered until it is dropped");
+        if queue.waiters.is_empty() {
+            queues.by_lock.remove(&self.lock);
         }
+        assert_eq!(queues.waiters == 0, queues.by_lock.is_empty(), "every waiter is counted");
     }
 }
