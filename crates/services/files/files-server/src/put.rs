@@ -297,6 +297,8 @@ impl<T> Put<T> {
     }
 
     async fn send_buffer(&mut self) -> Result<(), Error> {
+        let is_full = self.buffer.len() == self.chunk_bytes;
+        assert!(is_full || self.rest == 0, "only the last chunk of a piece is short");
         let Common { files, access, rights, .. } = &self.common;
         files.require(access, rights).await?;
         let (encoder, data) = (

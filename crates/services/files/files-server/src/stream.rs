@@ -194,6 +194,7 @@ impl FileStream {
     }
 
     async fn begin_piece(&mut self, size: u64, is_inline: bool) -> Result<&mut Put<()>, Error> {
+        assert!(self.current.is_none(), "a piece is finished before the next one begins");
         if self.next.part > PARTS_MAX {
             return Err(Refusal::StreamTooLong.into());
         }

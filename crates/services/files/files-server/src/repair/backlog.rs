@@ -187,7 +187,8 @@ impl Backlog {
 
     pub(super) fn end_walk(&self, wanted: Wanted, rows: Revision) {
         self.inner.lock().is_walking = false;
-        self.walked.send_replace((wanted.number, rows));
+        let (met, _) = self.walked.send_replace((wanted.number, rows));
+        assert!(wanted.number >= met, "a request for a walk that was met stays met");
     }
 
     pub(super) fn last_walk(&self) -> Option<LastWalk> {
@@ -338,14 +339,16 @@ impl Inner {
         self.summary.unexamined += u64::from(queued.hints > 0);
         self.summary.problems = self.summary.problems.combine(queued.problems, u64::saturating_add);
         self.by_time.insert((queued.due, id));
-        self.pieces.insert(id, queued);
+        let known = self.pieces.insert(id, queued);
+        assert!(known.is_none(), "the summary counts a piece once");
     }
 
     fn remove(&mut self, id: PieceId) -> Option<Queued> {
         let queued = self.pieces.remove(&id)?;
         self.summary.unexamined -= u64::from(queued.hints > 0);
         self.summary.problems = self.summary.problems.combine(queued.problems, u64::saturating_sub);
-        self.by_time.remove(&(queued.due, id));
+        let was_scheduled = self.by_time.remove(&(queued.due, id));
+        assert!(was_scheduled, "every queued piece becomes due");
         Some(queued)
     }
 }

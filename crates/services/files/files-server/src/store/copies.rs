@@ -73,6 +73,10 @@ impl Decisions {
 
     /// Frees the copies that keepers replace, if those still have theirs.
     fn keep_only(&mut self, mut kept: Vec<Keeper>) {
+        // Two keepers of one chunk would free each other's copies.
+        let names: BTreeSet<ChunkName> = kept.iter().map(|keeper| keeper.name).collect();
+        assert_eq!(names.len(), kept.len(), "a chunk has one keeper");
+
         kept.retain(|keeper| has_working_copy(&keeper.disk, keeper.name));
         self.free_where(|disk| {
             kept.iter().filter(|keeper| keeper.replaces(disk)).map(|keeper| keeper.name).collect()

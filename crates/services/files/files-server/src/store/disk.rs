@@ -89,7 +89,8 @@ struct Queued<'a> {
 
 impl Drop for Queued<'_> {
     fn drop(&mut self) {
-        self.total.fetch_sub(self.bytes, Ordering::Relaxed);
+        let before = self.total.fetch_sub(self.bytes, Ordering::Relaxed);
+        assert!(before >= self.bytes, "a queued chunk is counted");
     }
 }
 
