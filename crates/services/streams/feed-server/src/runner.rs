@@ -219,6 +219,13 @@ impl Runner<'_> {
         // The changes and their batches exist at the same time.
         let mut memory = pool.reserve(2 * STEP_BYTES).await;
         let Read { entry, is_caught_up, follower } = self.read(saves).await?;
+        let (before, after) = (self.follower.position(), follower.position());
+        assert!(after.revision() >= before.revision(), "the position of a runner never goes back");
+        assert!(
+            before.is_in_snapshot() || !after.is_in_snapshot(),
+            "a runner does not return to its snapshot"
+        );
+
         let has_written = entry.is_some();
         if let Some(entry) = entry {
             memory.resize(entry.bytes);

@@ -139,6 +139,10 @@ async fn append(items: &[Item]) -> Result<Vec<AppendOutcome>, Failure> {
     let batches =
         items.iter().map(|(queued, _)| (queued.partition, queued.batch.clone())).collect();
     let first = &items[0].0;
+    for (queued, _) in &items[1..] {
+        assert!(!first.resumes && !queued.resumes, "a batch that resumes has an entry of its own");
+        assert_eq!(queued.only_in_term, first.only_in_term, "an entry is bound to one term");
+    }
     let time_ms = first.access.environment().clock.stamp_ms().await.cast_signed();
     let kind = if first.resumes { PartitionCommand::Resume } else { PartitionCommand::Append };
     let transactions = items.iter().filter_map(|(queued, _)| queued.transaction).collect();
@@ -146,7 +150,10 @@ async fn append(items: &[Item]) -> Result<Vec<AppendOutcome>, Failure> {
     let access =
         first.access.about(format!("topic={}", first.topic.name)).bound_to(first.only_in_term);
     match access.propose_needing(&needs, &command).await?.result {
-        Ok(Reply::Partitions(PartitionReply::Appended(outcomes))) => Ok(outcomes),
+        Ok(Reply::Partitions(PartitionReply::Appended(outcomes))) => {
+            assert_eq!(outcomes.len(), items.len(), "each batch has an outcome");
+            Ok(outcomes)
+        }
         Ok(_) => Err(Failure::Fatal("an append had an unexpected reply".into())),
         Err(refusal) => Err(Failure::Fatal(format!("an append was refused: {refusal}"))),
     }

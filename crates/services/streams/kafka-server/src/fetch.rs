@@ -326,6 +326,7 @@ async fn respond(
     wanted: &[Wanted],
     partitions: Vec<PartitionData>,
 ) -> FetchResponse {
+    assert_eq!(partitions.len(), wanted.len(), "each wanted partition has a result");
     let topics = request.topics.into_iter().map(|it| FetchableTopicResponse {
         topic: it.topic,
         topic_id: it.topic_id,

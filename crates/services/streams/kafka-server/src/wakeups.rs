@@ -65,7 +65,8 @@ impl Wakeups {
             self.wake(state.partitions_changed_after(seen).as_deref());
             seen = state.applied();
         }
-        self.0.lock().followed.remove(&group);
+        let was_followed = self.0.lock().followed.remove(&group);
+        assert!(was_followed, "one task follows a group");
         self.wake(None);
     }
 
