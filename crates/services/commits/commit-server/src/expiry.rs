@@ -117,6 +117,7 @@ fn has_expired(id: &KeyValue, time: ConfirmedTime) -> bool {
 fn delete_unchanged(ids: Vec<(Bytes, Revision)>) -> Command {
     let mut txn = Txn::default();
     for (key, written) in ids {
+        assert!(key.starts_with(ID_PREFIX.as_bytes()), "expiry deletes only the ids of commits");
         let range = KeyRange::single(key);
         let (operator, target) = (CompareOperator::Equal, CompareTarget::Mod(written));
         txn.compares.push(Compare { range: range.clone(), operator, target });

@@ -49,6 +49,22 @@ pub(crate) struct KeySpacePlan {
     pub(crate) condition_numbers: Vec<u32>,
 }
 
+impl KeySpacePlan {
+    /// A client learns by these numbers which of its conditions has failed.
+    fn assert_numbered(&self) {
+        let writes = self.part.writes.iter().map(|(_, write)| write);
+        let increments =
+            writes.filter(|write| matches!(write, IntentWrite::Update(Update::Increment(_))));
+        let numbered = self.part.conditions.len() + increments.count();
+        assert_eq!(
+            self.condition_numbers.len(),
+            numbered,
+            "each condition and increment has a number"
+        );
+        assert!(self.condition_numbers.is_sorted(), "the numbers follow the order of the request");
+    }
+}
+
 impl Plan {
     pub(crate) fn of(
         request: &pb::CommitRequest,
@@ -67,6 +83,7 @@ impl Plan {
             hash.update(&[OPERATION_TAG]);
             hash.update(&operation.encode_length_delimited_to_vec());
         }
+        plan.key_spaces.values().for_each(KeySpacePlan::assert_numbered);
         plan.services.retain(|service| !service.is_empty());
 
         check_lifetime(request.id_lifetime_seconds)?;

@@ -106,6 +106,7 @@ impl Queue {
     pub(crate) fn end_turn(&mut self, items: &[Bytes]) -> bool {
         assert!(self.held_turns > 0, "only a granted turn ends");
         self.held_turns -= 1;
+        assert!(items.iter().all(|key| self.busy.contains(key)), "a turn keeps its items busy");
         for key in items {
             self.busy.remove(key);
         }
@@ -120,6 +121,8 @@ impl Queue {
     pub(crate) fn begin_batch(&mut self) -> Option<Vec<Write>> {
         assert!(self.workers > 0, "only a running worker asks for a batch");
         let batch = self.take_ready();
+        let is_free = |write: &Write| write.routed.keys().all(|key| !self.busy.contains(key));
+        assert!(batch.iter().all(is_free), "an item is in at most one batch or turn");
         for write in &batch {
             self.busy.extend(write.routed.keys().cloned());
         }
@@ -135,6 +138,8 @@ impl Queue {
     /// Frees the items of a batch. Its `deferred` transactions, which did not fit into the commit, come first in the next.
     pub(crate) fn end_batch(&mut self, batch: &[Arc<Routed>], deferred: Vec<Write>) {
         assert!(self.workers > 0, "only a running worker ends a batch");
+        let is_busy = |routed: &Arc<Routed>| routed.keys().all(|key| self.busy.contains(key));
+        assert!(batch.iter().all(is_busy), "a batch keeps its items busy");
         for key in batch.iter().flat_map(|routed| routed.keys()) {
             self.busy.remove(key);
         }
@@ -202,6 +207,8 @@ impl Queue {
     }
 
     fn grant(&mut self, turn: Turn) {
+        let is_free = turn.items.iter().all(|key| !self.busy.contains(key));
+        assert!(is_free, "an item is in at most one batch or turn");
         self.waiting_turns -= 1;
         self.held_turns += 1;
         self.busy.extend(turn.items.iter().cloned());
@@ -211,6 +218,7 @@ impl Queue {
 
     fn check_progress(&self) {
         if self.is_idle() {
+            assert_eq!(self.waiting_turns, 0, "only turns in the queue count as waiting");
             assert!(self.busy.is_empty(), "an item is busy only in a batch or a turn");
             assert!(
                 self.waiting.is_empty(),

@@ -78,6 +78,12 @@ impl<'a, 'chain> Saver<'a, 'chain> {
         }
         let skipped = Skipped::of(&source.settings);
         services.into_iter().try_for_each(|service| self.save_service(service, &skipped))?;
+
+        let lacks_key_space = !self.manifest.missing.is_empty();
+        let lacks_data_group = self.manifest.services.iter().any(|saved| !saved.missing.is_empty());
+        if lacks_key_space || lacks_data_group {
+            assert!(self.lack.is_some(), "a point that lacks a group counts as incomplete");
+        }
         Ok(files)
     }
 

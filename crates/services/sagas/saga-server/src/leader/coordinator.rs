@@ -137,7 +137,9 @@ impl<'a> Coordinator<'a> {
         let transaction = self.read(gid)?;
         let is_in_doubt = transaction.as_ref().is_some_and(|open| self.is_timeout_in_doubt(open));
         self.schedule.pause_timeouts(is_in_doubt);
-        for due in self.schedule.update(gid, transaction.as_ref(), self.now_ms()) {
+        let now_ms = self.now_ms();
+        for due in self.schedule.update(gid, transaction.as_ref(), now_ms) {
+            assert!(due.due_ms <= now_ms, "no call or timeout begins before its time");
             let transaction = transaction.as_ref().expect("only a transaction has tasks");
             self.start_task(gid, transaction, &due);
         }
