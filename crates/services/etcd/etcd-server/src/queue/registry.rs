@@ -71,7 +71,7 @@ enum Wait {
 
 /// A registered waiter. It is removed from the registry when this is dropped.
 pub(crate) struct RegisteredWaiter {
-    queues: Arc<Mutex<LockQueues>>,
+    registry: WaiterRegistry,
     lock: Bytes,
     number: u64,
     /// The lock's queue, which its waiters share.
@@ -104,8 +104,7 @@ impl WaiterRegistry {
             return Err(Error::TooManyRequests.into());
         }
         if !queues.is_followed {
-            queues.is_followed = true;
-            tokio::spawn(self.clone().notify_waiters(self.cursor_from_now()?));
+            self.begin_following(&mut queues)?;
         }
         queues.waiters += 1;
         queues.last_number += 1;
@@ -115,7 +114,15 @@ impl WaiterRegistry {
         let queue = queues.by_lock.entry(lock.clone()).or_insert_with(empty);
         queue.waiters.insert(number, checking);
         let cache = queue.cache.clone();
-        Ok(RegisteredWaiter { queues: Arc::clone(&self.queues), lock, number, cache })
+        Ok(RegisteredWaiter { registry: self.clone(), lock, number, cache })
+    }
+
+    /// Starts the task that follows deletions. Waiters that are registered may have missed some, and check again.
+    fn begin_following(&self, queues: &mut LockQueues) -> Result<(), Status> {
+        tokio::spawn(self.clone().notify_waiters(self.cursor_from_now()?));
+        queues.is_followed = true;
+        queues.wake_all();
+        Ok(())
     }
 
     fn cursor_from_now(&self) -> Result<EventCursor, Status> {
@@ -124,7 +131,7 @@ impl WaiterRegistry {
     }
 
     /// Tells waiters of deletions, as long as there are any. If it has to end early, all waiters
-    /// check again, and meet the reason themselves.
+    /// check again. They meet the reason themselves, or start another task if it has passed.
     async fn notify_waiters(self, mut cursor: EventCursor) {
         let mut closing = self.base.closing.clone();
         loop {
@@ -222,10 +229,13 @@ impl RegisteredWaiter {
     /// Waits until a waiter that has just checked its claim has to check it again.
     ///
     /// # Errors
-    /// If the server is gone.
+    /// If the server is gone, or cannot read.
     pub(crate) async fn wait(&mut self, waiter: Waiter) -> Result<Waiter, Status> {
         let wait = {
-            let mut queues = self.queues.lock();
+            let mut queues = self.registry.queues.lock();
+            if !queues.is_followed {
+                self.registry.begin_following(&mut queues)?;
+            }
             let queue = queues.by_lock.get_mut(&self.lock);
             let own = queue.and_then(|queue| queue.waiters.get_mut(&self.number));
             own.expect("a waiter is registered until it is dropped").wait(waiter)
@@ -239,7 +249,7 @@ impl RegisteredWaiter {
 
 impl Drop for RegisteredWaiter {
     fn drop(&mut self) {
-        let mut queues = self.queues.lock();
+        let mut queues = self.registry.queues.lock();
         queues.waiters -= 1;
         let queue = queues.by_lock.get_mut(&self.lock).expect("a waiter keeps its lock's queue");
         let own = queue.waiters.remove(&self.number);
