@@ -12,6 +12,7 @@ use std::rc::Rc;
 use std::time::Duration;
 use synod_sim_os::{Hardware, Machine, elapsed};
 use tokio::sync::Notify;
+use tokio::task::yield_now;
 use tokio::time::{sleep, timeout};
 use tracing::{debug, info};
 
@@ -107,6 +108,8 @@ impl World {
     pub(crate) async fn pause(&self, chance: &Chance) {
         if elapsed() > self.burst_ends_at.get() && !chance.one_in(4) {
             let _ = timeout(chance.up_to(PAUSE_MAX), self.burst_begins.notified()).await;
+        } else {
+            yield_now().await;
         }
     }
 
