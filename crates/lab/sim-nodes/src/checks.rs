@@ -3,6 +3,8 @@
 mod changes;
 mod history;
 mod linearizability;
+mod moments;
 
 pub(crate) use changes::Changes;
-pub(crate) use history::History;
+pub(crate) use history::{History, State};
+pub(crate) use moments::Moments;

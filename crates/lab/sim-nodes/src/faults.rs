@@ -2,9 +2,10 @@
 
 use crate::chance::Chance;
 use crate::cluster::{DATA_DIRECTORY, Node, PEER_PORT};
+use crate::operator::await_finding;
 use crate::session::Sessions;
 use crate::world::World;
-use futures::future::LocalBoxFuture;
+use futures::future::{LocalBoxFuture, OptionFuture, join};
 use std::cell::Cell;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
@@ -64,9 +65,12 @@ pub(crate) const FAULTS: &[Fault] = &[
     fault!(wrong_clock, spares_majority: true),
 ];
 
+/// A fault beyond the fault model, which no seed draws. It shows that the checks notice a loss.
+pub(crate) const CANARY: Fault = fault!(reverted_cluster, spares_majority: false);
+
 /// What a fault works with.
 pub(crate) struct Scene<'a> {
-    pub(crate) world: &'a World,
+    pub(crate) world: &'a Rc<World>,
     pub(crate) chance: Chance,
     pub(crate) victim: Rc<Node>,
     pub(crate) duration: Duration,
@@ -79,9 +83,15 @@ impl Scene<'_> {
     async fn last(&self) {
         sleep(self.duration).await;
         if let Some(sessions) = self.must_progress {
-            sessions.await_progress_of_all().await;
+            sessions.await_progress_with_majority().await;
         }
         self.world.begin_burst().await;
+    }
+
+    /// Like [`Scene::last`], for a fault in which the victim does nothing at all.
+    async fn last_in_silence(&self) {
+        let named = self.must_progress.map(|_| await_finding(self.world, &self.victim));
+        join(OptionFuture::from(named), self.last()).await;
     }
 
     /// Repeats `action` at random intervals until the fault is to end.
@@ -144,7 +154,7 @@ impl Scene<'_> {
 async fn kill(scene: &Scene<'_>) {
     let _down = scene.victim.hold();
     scene.victim.kill();
-    scene.last().await;
+    scene.last_in_silence().await;
 }
 
 /// Ends the victim again and again, often during its start.
@@ -169,7 +179,7 @@ async fn crash_loop(scene: &Scene<'_>) {
 
 async fn pause(scene: &Scene<'_>) {
     scene.victim.with_process(Process::pause);
-    scene.last().await;
+    scene.last_in_silence().await;
     scene.victim.with_process(Process::resume);
 }
 
@@ -186,7 +196,7 @@ async fn stalled_threads(scene: &Scene<'_>) {
 async fn power_cut(scene: &Scene<'_>) {
     let _down = scene.victim.hold();
     scene.victim.machine.cut_power(scene.power_loss());
-    scene.last().await;
+    scene.last_in_silence().await;
 }
 
 /// All members lose their power, and come back one after the other.
@@ -325,4 +335,15 @@ async fn wrong_clock(scene: &Scene<'_>) {
     scene.victim.machine.set_wall_offset_ms(scene.chance.choose(&[-1000, 1000]) * seconds);
     scene.last().await;
     scene.victim.machine.set_wall_offset_ms(0);
+}
+
+/// All disks go back to copies of one moment.
+async fn reverted_cluster(scene: &Scene<'_>) {
+    let members = scene.world.members();
+    let copies = Vec::from_iter(members.iter().map(|member| member.machine.copy_disk()));
+    scene.last().await;
+    for (member, copy) in members.iter().zip(copies) {
+        member.machine.cut_power(PowerLoss::All);
+        member.machine.restore_disk(copy);
+    }
 }

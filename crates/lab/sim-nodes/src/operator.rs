@@ -13,6 +13,7 @@ use synod_api::synod::cluster::v1::{VerifyRequest, replicas_client::ReplicasClie
 use synod_api::synod::files::v1::{CheckRequest, files_client::FilesClient};
 use synod_api::synod::monitoring::v1::monitoring_client::MonitoringClient;
 use synod_api::synod::monitoring::v1::{HealthRequest, HealthResponse, Verdict};
+use synod_sim_os::elapsed;
 use tokio::time::{sleep, timeout};
 
 /// As often as systemd would start a node that keeps ending.
@@ -20,6 +21,8 @@ const SUPERVISION_INTERVAL: Duration = Duration::from_millis(700);
 
 /// How long a fault waits to learn who leads.
 const AIM_TIMEOUT: Duration = Duration::from_millis(50);
+
+const FINDING_DELAY_MAX: Duration = Duration::from_secs(30);
 
 /// The findings that say that replicas differ.
 const DIFFERENCES: [&str; 3] = ["replica-quarantined", "member-quarantined", "replicas-differ"];
@@ -106,12 +109,27 @@ impl Operator {
     }
 }
 
-pub(crate) async fn health(client: &Client) -> Attempt<HealthResponse> {
+async fn health(client: &Client) -> Attempt<HealthResponse> {
     let health = call!(client, MonitoringClient::health, HealthRequest { fresh: true })?;
     for finding in &health.findings {
         require!(Replicas, !DIFFERENCES.contains(&finding.kind.as_str()), "{}", finding.text);
     }
     Ok(health)
+}
+
+/// Waits until the health that another member reports names a silent one.
+pub(crate) async fn await_finding(world: &Rc<World>, silent: &Rc<Node>) {
+    let other = world.members().into_iter().find(|member| !Rc::ptr_eq(member, silent));
+    let (client, deadline) =
+        (Client::at(world, &other.expect("it has peers")), elapsed() + FINDING_DELAY_MAX);
+    loop {
+        sleep(Duration::from_secs(2)).await;
+        let findings = health(&client).await.map(|health| health.findings).unwrap_or_default();
+        if findings.iter().any(|finding| finding.member == silent.name) {
+            return;
+        }
+        require!(Health, elapsed() < deadline, "{} is not named in {findings:?}", silent.name);
+    }
 }
 
 async fn verify_group(client: &Client, group: u64) -> Attempt {

@@ -1,7 +1,7 @@
 //! What a seed draws.
 
 use crate::chance::Chance;
-use crate::faults::{FAULTS, Fault};
+use crate::faults::{CANARY, FAULTS, Fault};
 use crate::procedures::{PROCEDURES, Procedure};
 use crate::workloads::{WORKLOADS, WorkloadKind};
 use std::fmt;
@@ -79,7 +79,7 @@ impl Plan {
     /// The names of all workloads, faults and procedures.
     pub fn part_names() -> impl Iterator<Item = &'static str> {
         let workloads = WORKLOADS.iter().map(|workload| workload.name);
-        let faults = FAULTS.iter().map(|fault| fault.name);
+        let faults = FAULTS.iter().chain([&CANARY]).map(|fault| fault.name);
         workloads.chain(faults).chain(PROCEDURES.iter().map(|procedure| procedure.name))
     }
 
@@ -89,7 +89,7 @@ impl Plan {
         self.workloads.retain(|workload| workload.name != name);
         self.workloads.extend(WORKLOADS.iter().filter(|workload| workload.name == name));
         for episode in self.episodes.iter_mut().step_by(3) {
-            let faults = FAULTS.iter().filter(|fault| fault.name == name);
+            let faults = FAULTS.iter().chain([&CANARY]).filter(|fault| fault.name == name);
             episode.faults.extend(faults.map(|fault| draw_step(&chance, *fault)));
             if let Some(procedure) = PROCEDURES.iter().find(|procedure| procedure.name == name) {
                 episode.procedure = Some(draw_step(&chance, *procedure));

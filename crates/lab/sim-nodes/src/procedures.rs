@@ -1,5 +1,7 @@
 //! What an operator does to a cluster, as the guides describe it. Each step is repeated for as long as faults last.
 
+mod restore_drill;
+
 use crate::chance::Chance;
 use crate::clients::Client;
 use crate::cluster::{Node, PEER_PORT, initial_cluster};
@@ -7,6 +9,7 @@ use crate::failure::{Attempt, expect, tolerate};
 use crate::operator::Operator;
 use crate::promise::Promise::{Healing, Progress};
 use futures::future::LocalBoxFuture;
+use restore_drill::restore_drill;
 use std::rc::Rc;
 use synod_api::etcdserverpb::cluster_client::ClusterClient as MembersClient;
 use synod_api::etcdserverpb::maintenance_client::MaintenanceClient;
@@ -54,6 +57,7 @@ pub(crate) const PROCEDURES: &[Procedure] = &[
     procedure!(rolling_restart),
     procedure!(change_setting),
     procedure!(maintenance),
+    procedure!(restore_drill),
 ];
 
 /// The id of the member with a node's peer URL.

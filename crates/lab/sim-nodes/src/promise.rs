@@ -7,6 +7,10 @@ pub(crate) enum Promise {
     History,
     /// All replicas and chunks are equal and intact.
     Replicas,
+    /// A restored state has existed.
+    Backup,
+    /// Health names a member that does nothing.
+    Health,
     /// Clients succeed while a majority is able.
     Progress,
     /// The cluster becomes healthy after its faults.

@@ -6,7 +6,6 @@ use crate::operator::Operator;
 use crate::plan::Plan;
 use crate::promise::Promise;
 use crate::session::Sessions;
-use crate::workloads::Workload;
 use crate::world::World;
 use crate::{episode, log};
 use std::fmt;
@@ -81,20 +80,21 @@ async fn carry_out(plan: &Plan) -> Summary {
     while !has_enough() && elapsed() < deadline {
         sleep(Duration::from_secs(1)).await;
     }
-    let workloads = sessions.stop();
-    check_at_every_member(&world, &workloads).await;
+    sessions.stop();
+    check_at_every_member(&world).await;
     operator.verify_replicas().await;
     lose_power_and_a_member(&operator, &world.chance).await;
-    check_at_every_member(&world, &workloads).await;
+    check_at_every_member(&world).await;
 
     let acknowledged_writes = world.acknowledged_writes.get();
     Summary { duration: elapsed(), faults, acknowledged_writes, trace: trace() }
 }
 
-async fn check_at_every_member(world: &Rc<World>, workloads: &[(&str, Rc<dyn Workload>)]) {
+async fn check_at_every_member(world: &Rc<World>) {
+    let workloads = world.workloads.borrow().clone();
     for member in world.members() {
         let client = Client::at(world, &member);
-        for (name, workload) in workloads {
+        for (name, workload) in &workloads {
             let what = format!("read all of {name} at {}", member.name);
             world.until(Promise::Progress, &what, async || workload.check(&client).await).await;
         }

@@ -127,7 +127,11 @@ fn try_seed(arguments: &Arguments, seed: u64) -> Result<String, String> {
 
 fn run_in_child(arguments: &Arguments, seed: u64) -> Result<String, String> {
     let mut command = Command::new(OWN_PROGRAM);
-    command.arg(format!("--seed={seed}")).args(part_flags(arguments)).stdout(Stdio::piped());
+    command
+        .arg(format!("--seed={seed}"))
+        .args(part_flags(arguments))
+        .stdout(Stdio::piped())
+        .stderr(Stdio::null());
     let mut child = command.spawn().expect("the program can start itself");
     let mut stdout = child.stdout.take().expect("it is piped");
     let (sender, printed) = mpsc::channel();

@@ -21,11 +21,11 @@ const RETRY_PAUSE_MAX: Duration = Duration::from_millis(500);
 struct Session {
     name: String,
     client: Client,
+    creates_groups: bool,
     last_failure: RefCell<String>,
 }
 
 pub(crate) struct Sessions {
-    workloads: Vec<(&'static str, Rc<dyn Workload>)>,
     sessions: Vec<Rc<Session>>,
     tasks: Vec<JoinHandle<()>>,
 }
@@ -33,7 +33,7 @@ pub(crate) struct Sessions {
 impl Sessions {
     /// The workloads prepare their data while the first faults may be under way.
     pub(crate) fn start(world: &Rc<World>, kinds: &[WorkloadKind]) -> Self {
-        let (mut workloads, mut sessions, mut tasks) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut sessions, mut tasks) = (Vec::new(), Vec::new());
         for kind in kinds {
             let workload = (kind.new)();
             let prepared = Rc::new(tokio::sync::OnceCell::new());
@@ -41,6 +41,7 @@ impl Sessions {
                 let session = Rc::new(Session {
                     name: format!("{} of {}", role, kind.name),
                     client: Client::roaming(world),
+                    creates_groups: workload.creates_groups(),
                     last_failure: RefCell::default(),
                 });
                 sessions.push(Rc::clone(&session));
@@ -50,28 +51,37 @@ impl Sessions {
                     session.run(&*workload, role).await;
                 }));
             }
-            workloads.push((kind.name, workload));
+            world.workloads.borrow_mut().push((kind.name, workload));
         }
-        Self { workloads, sessions, tasks }
+        Self { sessions, tasks }
     }
 
     /// Waits until every session has succeeded in something that it began after this call.
     pub(crate) async fn await_progress_of_all(&self) {
-        let deadline = elapsed() + PATIENCE;
-        let wanted: Vec<_> = self.sessions.iter().map(|it| it.client.successes() + 2).collect();
-        for (session, wanted) in self.sessions.iter().zip(wanted) {
-            while session.client.successes() < wanted {
-                let (name, failure) = (&session.name, session.last_failure.borrow().clone());
-                require!(Progress, elapsed() < deadline, "{name} does not succeed; {failure}");
-                sleep(POLL_INTERVAL).await;
-            }
-        }
+        await_progress(self.sessions.iter().collect()).await;
+    }
+
+    /// The same for the sessions that need only a majority. One that has never succeeded may still wait for its groups.
+    pub(crate) async fn await_progress_with_majority(&self) {
+        let has_groups = |it: &&Rc<Session>| !it.creates_groups && it.client.successes() > 0;
+        await_progress(self.sessions.iter().filter(has_groups).collect()).await;
     }
 
     /// The outcomes of the writes in progress stay unknown.
-    pub(crate) fn stop(self) -> Vec<(&'static str, Rc<dyn Workload>)> {
+    pub(crate) fn stop(self) {
         self.tasks.iter().for_each(JoinHandle::abort);
-        self.workloads
+    }
+}
+
+async fn await_progress(sessions: Vec<&Rc<Session>>) {
+    let deadline = elapsed() + PATIENCE;
+    let wanted: Vec<_> = sessions.iter().map(|session| session.client.successes() + 2).collect();
+    for (session, wanted) in sessions.into_iter().zip(wanted) {
+        while session.client.successes() < wanted {
+            let (name, failure) = (&session.name, session.last_failure.borrow().clone());
+            require!(Progress, elapsed() < deadline, "{name} does not succeed; {failure}");
+            sleep(POLL_INTERVAL).await;
+        }
     }
 }
 

@@ -19,6 +19,7 @@ mod transfers;
 mod watches;
 mod znodes;
 
+use crate::checks::{History, State};
 use crate::clients::Client;
 use crate::failure::Attempt;
 use async_trait::async_trait;
@@ -35,12 +36,30 @@ pub(crate) trait Workload {
     /// One name for each session.
     fn roles(&self) -> &'static [&'static str];
 
+    /// Whether it keeps creating groups, which it cannot while one of three members is down.
+    fn creates_groups(&self) -> bool {
+        false
+    }
+
     /// Does some work of a session, and calls [`Client::succeeded`] after each success. It is called again and again.
     async fn work(&self, role: &str, client: &Client) -> Attempt;
 
     /// Reads all its data at the client's member, and checks all that it has seen. The sessions have stopped, but their last
     /// requests may still take effect.
-    async fn check(&self, client: &Client) -> Attempt;
+    async fn check(&self, client: &Client) -> Attempt {
+        let history = self.history().expect("a workload without a history has a check of its own");
+        history.read_all_and_check(client, self.state(client)).await
+    }
+
+    /// The writes and reads of its registers, if it has any. Restored backups are checked against that, too.
+    fn history(&self) -> Option<&History> {
+        None
+    }
+
+    /// Reads all its registers.
+    async fn state(&self, _client: &Client) -> Attempt<State> {
+        Ok(State::new())
+    }
 }
 
 #[derive(Clone, Copy)]

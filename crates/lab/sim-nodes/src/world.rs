@@ -6,7 +6,7 @@ use crate::failure::Attempt;
 use crate::payload::Value;
 use crate::plan::Shape;
 use crate::promise::Promise;
-use crate::workloads::sagas;
+use crate::workloads::{Workload, sagas};
 use std::cell::{Cell, OnceCell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
@@ -36,6 +36,8 @@ pub(crate) struct World {
     /// The machine of all clients.
     pub(crate) clients: Machine,
     pub(crate) members: RefCell<Vec<Rc<Node>>>,
+    /// With their names.
+    pub(crate) workloads: RefCell<Vec<(&'static str, Rc<dyn Workload>)>>,
     /// The one member whose files may be damaged.
     pub(crate) damaged: OnceCell<Rc<Node>>,
     pub(crate) acknowledged_writes: Cell<u64>,
@@ -55,6 +57,7 @@ impl World {
             chance: Chance::new(!seed),
             clients: Machine::current(),
             members: RefCell::default(),
+            workloads: RefCell::default(),
             damaged: OnceCell::new(),
             acknowledged_writes: Cell::new(0),
             machines_added: Cell::new(0),

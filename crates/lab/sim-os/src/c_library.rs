@@ -37,6 +37,7 @@ macro_rules! real {
     }};
 }
 
+mod confinement;
 mod descriptors;
 mod directories;
 mod files;
@@ -44,6 +45,7 @@ mod sockets;
 mod system;
 mod threads;
 
+pub(crate) use confinement::confine;
 pub use threads::bind_to_core;
 
 use crate::call::Call;

@@ -1,6 +1,6 @@
 //! Begins a simulation, and lets its threads look at it.
 
-use crate::c_library::bind_to_core;
+use crate::c_library::{bind_to_core, confine};
 use crate::call::{CURRENT, Call, Caller, lock_kernel};
 use crate::kernel::{Hardware, Kernel, Trace};
 use std::process::{Command, Output};
@@ -22,6 +22,7 @@ pub fn simulate<T: Send>(seed: u64, main: impl FnOnce() -> T + Send) -> T {
     assert!(lock_kernel().replace(kernel).is_none(), "a process has one simulation");
     let simulated = move || {
         bind_to_core(None);
+        confine();
         CURRENT.set(Some(Caller { thread, process, machine, is_visitor: false }));
         let _ = Instant::now();
         assert!(elapsed() > Duration::ZERO, "the linker has replaced the C library's functions");

@@ -1,12 +1,16 @@
 //! Records the writes and reads of registers. Every value is written once, so a read names its write.
 
 use super::linearizability::{Outcome, Read, Write, check};
+use super::moments::Moments;
 use crate::clients::Client;
 use crate::failure::{Attempt, Failure};
 use crate::payload::Value;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use synod_sim_os::elapsed;
+
+/// The registers that exist, by name.
+pub(crate) type State = BTreeMap<String, Value>;
 
 #[derive(Default)]
 pub(crate) struct History {
@@ -87,7 +91,7 @@ impl History {
     pub(crate) async fn read_all_and_check(
         &self,
         client: &Client,
-        request: impl Future<Output = Attempt<BTreeMap<String, Value>>>,
+        request: impl Future<Output = Attempt<State>>,
     ) -> Attempt {
         let (began, node) = (elapsed(), client.node().name.clone());
         let all = request.await?;
@@ -101,6 +105,13 @@ impl History {
             require!(History, false, "{violation}");
         }
         Ok(())
+    }
+
+    /// Requires that a restored state has existed at one of these moments.
+    pub(crate) fn check_existed(&self, state: &State, moments: &mut Moments) {
+        if let Err(violation) = moments.narrow(&self.writes.borrow(), &self.reads.borrow(), state) {
+            require!(Backup, false, "{violation}");
+        }
     }
 
     /// The registers of the newest write, which may be under way.

@@ -40,36 +40,52 @@ pub(super) struct Read {
 }
 
 #[derive(Debug)]
-struct Version<'a> {
+pub(super) struct Version<'a> {
     /// `None` for the missing register at the start.
-    write: Option<&'a Write>,
+    pub(super) write: Option<&'a Write>,
     /// It has taken effect by this time, because it was acknowledged or seen.
-    in_effect_by: Duration,
+    pub(super) in_effect_by: Duration,
     /// It has been the current version at some time after this one.
-    current_after: Duration,
+    pub(super) current_after: Duration,
 }
 
 impl Version<'_> {
-    fn value(&self) -> Option<Value> {
+    pub(super) fn value(&self) -> Option<Value> {
         self.write.and_then(|write| write.value)
     }
 
-    fn precedes(&self, other: &Self) -> bool {
+    pub(super) fn precedes(&self, other: &Self) -> bool {
         !std::ptr::eq(self, other) && self.in_effect_by < other.current_after
     }
 }
 
 type Verdict = Result<(), String>;
 
-pub(super) fn check(writes: &[Write], reads: &[Read]) -> Verdict {
+/// The versions and the reads of one register.
+pub(super) struct Register<'a> {
+    pub(super) versions: Vec<Version<'a>>,
+    reads: Vec<&'a Read>,
+}
+
+/// By name. An error is a read that no write explains.
+pub(super) fn registers<'a>(
+    writes: &'a [Write],
+    reads: &'a [Read],
+) -> Result<BTreeMap<&'a str, Register<'a>>, String> {
     let first_seen = first_sightings(writes, reads)?;
-    let mut registers: BTreeMap<&str, (Vec<&Write>, Vec<&Read>)> = BTreeMap::new();
+    let mut by_name: BTreeMap<&str, (Vec<&Write>, Vec<&Read>)> = BTreeMap::new();
     for write in writes.iter().filter(|write| !matches!(write.outcome, Outcome::NotDone(_))) {
-        write.names.iter().for_each(|name| registers.entry(name).or_default().0.push(write));
+        write.names.iter().for_each(|name| by_name.entry(name).or_default().0.push(write));
     }
-    reads.iter().for_each(|read| registers.entry(&read.name).or_default().1.push(read));
-    for (name, (writes, reads)) in registers {
-        let versions = versions(&writes, &reads, &first_seen);
+    reads.iter().for_each(|read| by_name.entry(&read.name).or_default().1.push(read));
+    let register = |(name, (writes, reads)): (_, (Vec<_>, Vec<_>))| {
+        (name, Register { versions: versions(&writes, &reads, &first_seen), reads })
+    };
+    Ok(by_name.into_iter().map(register).collect())
+}
+
+pub(super) fn check(writes: &[Write], reads: &[Read]) -> Verdict {
+    for (name, Register { versions, reads }) in registers(writes, reads)? {
         let mut missing = reads.iter().filter(|read| read.found.is_none());
         check_order(&versions)
             .and_then(|()| check_swaps(&versions))
@@ -156,11 +172,11 @@ fn check_missing(versions: &[Version<'_>], read: &Read) -> Verdict {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
 
     /// A write that takes a second from `second` on. Value 0 deletes.
-    fn write(names: &str, value: Value, second: u64) -> Write {
+    pub(in crate::checks) fn write(names: &str, value: Value, second: u64) -> Write {
         Write {
             names: names.split(' ').map(str::to_owned).collect(),
             value: Some(value).filter(|value| *value != 0),
@@ -171,7 +187,7 @@ mod tests {
         }
     }
 
-    fn unknown(write: Write) -> Write {
+    pub(in crate::checks) fn unknown(write: Write) -> Write {
         Write { outcome: Outcome::Unknown, ..write }
     }
 

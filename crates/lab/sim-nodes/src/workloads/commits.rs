@@ -5,7 +5,7 @@ use super::files::read_objects;
 use super::keys::read_prefix;
 use super::messages::value_in;
 use super::znodes::create_parent;
-use crate::checks::History;
+use crate::checks::{History, State};
 use crate::clients::dynamodb::{Table, item};
 use crate::clients::kafka::Topic;
 use crate::clients::s3::Bucket;
@@ -14,7 +14,6 @@ use crate::failure::{Attempt, Failure};
 use crate::payload::{Value, payload, value_of};
 use async_trait::async_trait;
 use bytes::Bytes;
-use std::collections::BTreeMap;
 use synod_client::Get;
 use synod_client::transactions::{Commit, Item, Message, Outcome, Protocol};
 
@@ -54,14 +53,14 @@ async fn read_part(client: &Client, kind: &str, value: &str) -> Attempt<Option<B
     })
 }
 
-async fn read_all(client: &Client) -> Attempt<BTreeMap<String, Value>> {
+async fn read_all(client: &Client) -> Attempt<State> {
     let stores = [
         ("key", read_prefix(&client.etcd(), PREFIX).await?),
         ("znode", zookeeper::read_children(client, PARENT).await?),
         ("item", TABLE.scan(client, false).await?),
         ("file", read_objects(client, BUCKET, "done/").await?),
     ];
-    let mut all = BTreeMap::new();
+    let mut all = State::new();
     for (kind, found) in stores {
         all.extend(found.iter().map(|(name, data)| (format!("{kind} {name}"), value_of(data))));
     }
@@ -135,7 +134,11 @@ impl Workload for Commits {
         Ok(())
     }
 
-    async fn check(&self, client: &Client) -> Attempt {
-        self.history.read_all_and_check(client, read_all(client)).await
+    fn history(&self) -> Option<&History> {
+        Some(&self.history)
+    }
+
+    async fn state(&self, client: &Client) -> Attempt<State> {
+        read_all(client).await
     }
 }

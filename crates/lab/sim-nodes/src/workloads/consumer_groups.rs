@@ -1,7 +1,7 @@
 //! The members of a consumer group join, commit offsets and vanish. A generation is decided once, and only the newest commits.
 
 use super::Workload;
-use crate::checks::History;
+use crate::checks::{History, State};
 use crate::clients::Client;
 use crate::clients::kafka::{Broker, Coordinated, Topic, check_code};
 use crate::failure::{Attempt, Failure};
@@ -174,10 +174,11 @@ impl Workload for ConsumerGroups {
         Ok(())
     }
 
-    async fn check(&self, client: &Client) -> Attempt {
-        let all = async {
-            Ok(committed(client).await?.map(|it| (REGISTER.into(), it)).into_iter().collect())
-        };
-        self.offsets.read_all_and_check(client, all).await
+    fn history(&self) -> Option<&History> {
+        Some(&self.offsets)
+    }
+
+    async fn state(&self, client: &Client) -> Attempt<State> {
+        Ok(State::from_iter(committed(client).await?.map(|offset| (REGISTER.to_owned(), offset))))
     }
 }

@@ -2,13 +2,12 @@
 
 use super::Workload;
 use super::messages::value_in;
-use crate::checks::History;
+use crate::checks::{History, State};
 use crate::clients::Client;
 use crate::clients::kafka::{Broker, Coordinated, Topic, check_code, next_messages};
 use crate::failure::{Attempt, Failure};
 use crate::payload::{Value, payload};
 use async_trait::async_trait;
-use std::collections::BTreeMap;
 use synod_kafka_client::{Consumer, Offsets, Producer};
 use synod_kafka_wire::add_partitions_to_txn::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, AddPartitionsToTxnTopic,
@@ -116,7 +115,7 @@ impl Transactor {
 }
 
 /// Appends a message without a value to each partition, and reads up to those. So every earlier transaction has ended.
-async fn read_all(client: &Client) -> Attempt<BTreeMap<String, Value>> {
+async fn read_all(client: &Client) -> Attempt<State> {
     let (producer, mut ends) =
         (Producer::start(&client.kafka(), TOPIC.name, Codec::None), Offsets::new());
     for partition in 0..TOPIC.partitions {
@@ -124,7 +123,7 @@ async fn read_all(client: &Client) -> Attempt<BTreeMap<String, Value>> {
     }
     let starts = ends.keys().map(|partition| (*partition, 0)).collect();
     let (mut consumer, mut all) =
-        (Consumer::new(&client.kafka(), TOPIC.name, starts), BTreeMap::new());
+        (Consumer::new(&client.kafka(), TOPIC.name, starts), State::new());
     while consumer.positions().iter().any(|(partition, offset)| *offset <= ends[partition]) {
         for ((partition, offset), record) in next_messages(&mut consumer).await? {
             if record.value.is_some() {
@@ -168,7 +167,11 @@ impl Workload for KafkaTransactions {
         }
     }
 
-    async fn check(&self, client: &Client) -> Attempt {
-        self.history.read_all_and_check(client, read_all(client)).await
+    fn history(&self) -> Option<&History> {
+        Some(&self.history)
+    }
+
+    async fn state(&self, client: &Client) -> Attempt<State> {
+        read_all(client).await
     }
 }

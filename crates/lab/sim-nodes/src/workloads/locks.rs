@@ -2,7 +2,7 @@
 
 use super::Workload;
 use super::keys::read_prefix;
-use crate::checks::History;
+use crate::checks::{History, State};
 use crate::clients::{Client, TIMEOUT};
 use crate::failure::{Attempt, Failure};
 use crate::payload::{payload, value_of};
@@ -56,11 +56,12 @@ impl Workload for Locks {
         Ok(session.close().await?)
     }
 
-    async fn check(&self, client: &Client) -> Attempt {
-        let request = async {
-            let all = read_prefix(&client.etcd(), PREFIX).await?;
-            Ok(all.into_iter().map(|(name, data)| (name, value_of(&data))).collect())
-        };
-        self.history.read_all_and_check(client, request).await
+    fn history(&self) -> Option<&History> {
+        Some(&self.history)
+    }
+
+    async fn state(&self, client: &Client) -> Attempt<State> {
+        let all = read_prefix(&client.etcd(), PREFIX).await?;
+        Ok(all.into_iter().map(|(name, data)| (name, value_of(&data))).collect())
     }
 }

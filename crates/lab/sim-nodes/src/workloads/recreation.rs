@@ -2,14 +2,13 @@
 
 use super::Workload;
 use super::keys::NAME_IS_TAKEN;
-use crate::checks::History;
+use crate::checks::{History, State};
 use crate::clients::Client;
 use crate::clients::dynamodb::{Table, item, send};
 use crate::failure::{Attempt, Failure, tolerate};
 use crate::payload::{Value, payload, value_of};
 use async_trait::async_trait;
 use serde_json::json;
-use std::collections::BTreeMap;
 use std::time::Duration;
 use synod_api::synod::keyspace::v1::key_spaces_client::KeySpacesClient;
 use synod_api::synod::keyspace::v1::{CreateRequest, DeleteRequest};
@@ -84,6 +83,10 @@ impl Workload for Recreation {
         &["owner", "user", "user"]
     }
 
+    fn creates_groups(&self) -> bool {
+        true
+    }
+
     async fn work(&self, role: &str, client: &Client) -> Attempt {
         let register = client.chance.choose(&REGISTERS);
         if role == "owner" {
@@ -102,15 +105,16 @@ impl Workload for Recreation {
         Ok(())
     }
 
-    async fn check(&self, client: &Client) -> Attempt {
+    fn history(&self) -> Option<&History> {
+        Some(&self.history)
+    }
+
+    async fn state(&self, client: &Client) -> Attempt<State> {
         self.prepare(client).await?;
-        let all = async {
-            let mut all = BTreeMap::new();
-            for register in REGISTERS {
-                all.extend(get(client, register).await?.map(|value| (register.to_owned(), value)));
-            }
-            Ok(all)
-        };
-        self.history.read_all_and_check(client, all).await
+        let mut all = State::new();
+        for register in REGISTERS {
+            all.extend(get(client, register).await?.map(|value| (register.to_owned(), value)));
+        }
+        Ok(all)
     }
 }

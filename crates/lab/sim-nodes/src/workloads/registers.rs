@@ -1,7 +1,7 @@
 //! Puts, reads, deletions and compare-and-swaps of named values, in any store.
 
 use super::Workload;
-use crate::checks::History;
+use crate::checks::{History, State};
 use crate::clients::Client;
 use crate::failure::Attempt;
 use crate::payload::{Value, payload, value_of};
@@ -115,11 +115,12 @@ impl<S: Store> Workload for Registers<S> {
         Ok(())
     }
 
-    async fn check(&self, client: &Client) -> Attempt {
-        let request = async {
-            let all = self.store.read_all(client).await?;
-            Ok(all.into_iter().map(|(name, data)| (name, value_of(&data))).collect())
-        };
-        self.history.read_all_and_check(client, request).await
+    fn history(&self) -> Option<&History> {
+        Some(&self.history)
+    }
+
+    async fn state(&self, client: &Client) -> Attempt<State> {
+        let all = self.store.read_all(client).await?;
+        Ok(all.into_iter().map(|(name, data)| (name, value_of(&data))).collect())
     }
 }

@@ -100,6 +100,16 @@ intercept! {
         call.machine().files.tree.rename(&from, &to).map(|()| 0)
     }
 
+    fn renameat2(call, from_directory: c_int, from: *const c_char, to_directory: c_int, to: *const c_char, flags: c_uint) -> c_int {
+        assert_eq!(flags, libc::RENAME_NOREPLACE, "no other rename is simulated");
+        begin_change(call)?;
+        let from = unsafe { name_at(call, from_directory, from) }?;
+        let to = unsafe { name_at(call, to_directory, to) }?;
+        let tree = &mut call.machine().files.tree;
+        tree.check_free(&to)?;
+        tree.rename(&from, &to).map(|()| 0)
+    }
+
     fn linkat(call, from_directory: c_int, from: *const c_char, to_directory: c_int, to: *const c_char, flags: c_int) -> c_int {
         begin_change(call)?;
         let from = unsafe { name_at(call, from_directory, from) }?;

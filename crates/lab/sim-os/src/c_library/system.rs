@@ -41,6 +41,10 @@ intercept! {
         Ok(std::ptr::null_mut())
     }
 
+    fn isatty(call, descriptor: c_int) -> c_int {
+        Ok(0)
+    }
+
     fn getpid(call) -> c_int {
         Ok(call.caller.process.0 as c_int + 1)
     }

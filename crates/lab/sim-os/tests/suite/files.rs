@@ -132,3 +132,14 @@ fn a_hung_disk_blocks_its_writer_whose_lock_ends_with_its_process() {
         assert_eq!((process.has_ended(), can_lock()), (true, true));
     });
 }
+
+#[test]
+#[should_panic = "SIGSYS"]
+fn a_change_of_a_real_file_ends_the_process() {
+    for_seeds(|_| {
+        let nothing = std::path::Path::new("no such file");
+        // It is not simulated.
+        let _ =
+            rustix::fs::chownat(rustix::fs::CWD, nothing, None, None, rustix::fs::AtFlags::empty());
+    });
+}

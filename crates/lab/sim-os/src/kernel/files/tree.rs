@@ -173,7 +173,7 @@ impl Tree {
         entries.get(&name.entry).copied().ok_or(libc::ENOENT)
     }
 
-    fn check_free(&self, name: &Name) -> Result<()> {
+    pub(crate) fn check_free(&self, name: &Name) -> Result<()> {
         match self.find(name) {
             Ok(_) => Err(libc::EEXIST),
             Err(libc::ENOENT) if self.inode(name.directory).links > 0 => Ok(()),

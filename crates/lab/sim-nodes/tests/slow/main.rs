@@ -1,0 +1,20 @@
+//! More pinned seeds, and a loss that the checks must notice.
+
+#![cfg(all(target_os = "linux", target_env = "gnu"))]
+
+#[path = "../common/mod.rs"]
+mod common;
+
+use common::search;
+
+#[test]
+fn more_seeds_keep_every_promise_and_give_the_same_trace_twice() {
+    let (has_passed, printed) = search("--seeds 3..7 --twice");
+    assert!(has_passed && printed.contains("0 of 4 seeds"), "{printed}");
+}
+
+#[test]
+fn the_checks_notice_writes_that_all_disks_have_lost() {
+    let (has_passed, printed) = search("--seeds 2..3 --with keys,reverted_cluster");
+    assert!(!has_passed && printed.contains("History"), "{printed}");
+}
