@@ -25,20 +25,26 @@ pub(crate) mod zookeeper;
 use crate::chance::Chance;
 use crate::cluster::{CLIENT_PORT, Node};
 use crate::world::World;
+use bytes::Bytes;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
+use tokio::time::timeout;
 
 /// How long a client waits for a response.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(8);
 
-/// After one in so many successes, a session moves to another member.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// After one in so many successes, a session that is not sticky moves to another member.
 const MOVE_ODDS: usize = 40;
 
 pub(crate) struct Client {
     pub(crate) world: Rc<World>,
     pub(crate) chance: Chance,
+    /// It stays with its member for as long as `/readyz` passes there, as behind a load balancer.
+    is_sticky: bool,
     node: RefCell<Rc<Node>>,
     /// By port.
     grpc: RefCell<BTreeMap<u16, synod_client::Client>>,
@@ -52,6 +58,7 @@ impl Client {
         Self {
             world: Rc::clone(world),
             chance: Chance::new(world.chance.draw()),
+            is_sticky: false,
             node: RefCell::new(Rc::clone(node)),
             grpc: RefCell::default(),
             http: http::Connections::default(),
@@ -65,6 +72,11 @@ impl Client {
         Self::at(world, &world.chance.choose(&world.members()))
     }
 
+    /// Half of these are sticky.
+    pub(crate) fn of_session(world: &Rc<World>) -> Self {
+        Self { is_sticky: world.chance.one_in(2), ..Self::roaming(world) }
+    }
+
     pub(crate) fn node(&self) -> Rc<Node> {
         Rc::clone(&self.node.borrow())
     }
@@ -72,6 +84,24 @@ impl Client {
     /// Closes its connections, and chooses any member for the next ones.
     pub(crate) fn move_on(&self) {
         self.node.replace(self.chance.choose(&self.world.members()));
+        self.disconnect();
+    }
+
+    /// Prepares the next attempt after a failure.
+    pub(crate) async fn recover(&self) {
+        self.disconnect();
+        if !self.is_sticky || !self.is_member_ready().await {
+            self.move_on();
+        }
+    }
+
+    async fn is_member_ready(&self) -> bool {
+        let probe = ::http::Request::get("/readyz").body(Bytes::new()).expect("it is valid");
+        let response = timeout(PROBE_TIMEOUT, self.http(CLIENT_PORT, probe)).await;
+        matches!(response, Ok(Ok(response)) if response.status().is_success())
+    }
+
+    fn disconnect(&self) {
         self.grpc.borrow_mut().clear();
         self.http.close();
         self.zookeeper.disconnect();
@@ -80,7 +110,7 @@ impl Client {
     /// Counts as progress, and pauses.
     pub(crate) async fn succeeded(&self) {
         self.note_success();
-        if self.chance.one_in(MOVE_ODDS) {
+        if !self.is_sticky && self.chance.one_in(MOVE_ODDS) {
             self.move_on();
         }
         self.world.pause(&self.chance).await;

@@ -113,7 +113,7 @@ fn draw_shape(chance: &Chance) -> Shape {
     let mut flags = vec!["--test-cluster", "--bcrypt-cost=4", consensus, memory];
     flags.extend(LIMITS.iter().filter(|_| chance.one_in(2)).map(|line| chance.choose(line)));
     Shape {
-        size: chance.choose(&[1, 3, 3, 3, 3, 3, 3, 3, 5, 5]),
+        size: chance.choose(&[1, 3, 3, 3, 3, 3, 3, 5]),
         cores: chance.choose(&[2, 2, 4]),
         flags: flags.into_iter().map(str::to_owned).collect(),
     }

@@ -17,11 +17,12 @@ use tokio::time::sleep;
 use tracing::info;
 use tracing::level_filters::LevelFilter;
 
-/// Episodes go on until a run has had this time, and this many faults.
-const DURATION_MIN: Duration = Duration::from_mins(1);
+/// No episode begins after this time, once the run has had this many faults.
+const LAST_EPISODE_AT: Duration = Duration::from_secs(40);
 const FAULTS_MIN: usize = 2;
 
-/// The clients go on until they have had this many writes acknowledged, for [`WRITES_WAIT_MAX`] after the episodes.
+/// The clients go on until the run has had this time and this many acknowledged writes, for at most [`WRITES_WAIT_MAX`] more.
+const DURATION_MIN: Duration = Duration::from_mins(1);
 const WRITES_MIN: u64 = 500;
 const WRITES_WAIT_MAX: Duration = Duration::from_mins(3);
 
@@ -64,7 +65,7 @@ async fn carry_out(plan: &Plan) -> Summary {
 
     let mut faults = 0;
     for (number, planned) in (1..).zip(&plan.episodes) {
-        if elapsed() >= DURATION_MIN && faults >= FAULTS_MIN {
+        if elapsed() >= LAST_EPISODE_AT && faults >= FAULTS_MIN {
             break;
         }
         info!("episode {number}: {planned}");

@@ -40,7 +40,7 @@ impl Sessions {
             for role in workload.roles() {
                 let session = Rc::new(Session {
                     name: format!("{} of {}", role, kind.name),
-                    client: Client::roaming(world),
+                    client: Client::of_session(world),
                     creates_groups: workload.creates_groups(),
                     last_failure: RefCell::default(),
                 });
@@ -100,7 +100,7 @@ impl Session {
                 let (node, seconds) = (self.client.node(), elapsed().as_secs_f64());
                 debug!("{} fails at {}: {failure}", self.name, node.name);
                 self.last_failure.replace(format!("{seconds:.3} at {}: {failure}", node.name));
-                self.client.move_on();
+                self.client.recover().await;
                 sleep(self.client.chance.up_to(RETRY_PAUSE_MAX)).await;
             }
         }

@@ -1,6 +1,6 @@
 //! The workloads: what clients do all the time, and what they must see.
 
-mod backups;
+pub(crate) mod backups;
 mod commits;
 mod consumer_groups;
 mod feeds;

@@ -28,7 +28,10 @@ pub(crate) const CLOCK_DRIFT_PPM_MAX: usize = 1000;
 const BURST: Duration = Duration::from_millis(8);
 
 /// Between bursts, a session pauses for up to so long after a success.
-const PAUSE_MAX: Duration = Duration::from_millis(2500);
+const PAUSE_MAX: Duration = Duration::from_secs(4);
+
+/// While the run has had fewer acknowledged writes, the pauses are shorter.
+const WRITES_PER_SECOND: u64 = 9;
 
 pub(crate) struct World {
     pub(crate) shape: Shape,
@@ -109,8 +112,10 @@ impl World {
 
     /// The pause of a session after a success.
     pub(crate) async fn pause(&self, chance: &Chance) {
+        let is_behind = self.acknowledged_writes.get() < WRITES_PER_SECOND * elapsed().as_secs();
+        let pause_max = if is_behind { PAUSE_MAX / 10 } else { PAUSE_MAX };
         if elapsed() > self.burst_ends_at.get() && !chance.one_in(4) {
-            let _ = timeout(chance.up_to(PAUSE_MAX), self.burst_begins.notified()).await;
+            let _ = timeout(chance.up_to(pause_max), self.burst_begins.notified()).await;
         } else {
             yield_now().await;
         }

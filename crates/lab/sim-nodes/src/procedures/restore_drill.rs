@@ -7,6 +7,7 @@ use crate::cluster::{CLIENT_PORT, DATA_DIRECTORY, Node, PEER_PORT};
 use crate::failure::{Attempt, Failure, expect};
 use crate::operator::Operator;
 use crate::promise::Promise::{Backup, Progress};
+use crate::workloads::backups::RECOVERY_KEY;
 use clap::Parser;
 use serde_json::Value as Json;
 use std::time::Duration;
@@ -16,6 +17,7 @@ use synod_sim_os::{Hardware, Machine, elapsed};
 use tokio::time::sleep;
 
 const BACKUPS: &str = "/backups";
+const KEY_FILE: &str = "/recovery-key";
 
 /// How soon the end of a command is noticed.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
@@ -60,20 +62,31 @@ pub(super) async fn restore_drill(operator: &Operator, _: &Chance) {
         let (begun, endpoint) = (elapsed(), client.node().address(CLIENT_PORT));
         let created =
             synod_backup(spare.machine, &["create", BACKUPS, "--endpoints", &endpoint]).await?;
-        Ok((created["backup"].clone(), (begun, elapsed())))
+        Ok((created, (begun, elapsed())))
     };
-    let (backup, period) = operator.until(Progress, "make a backup", create).await;
+    let (created, period) = operator.until(Progress, "make a backup", create).await;
 
     let succeeded =
         |result: Attempt<Json>| result.unwrap_or_else(|failure| panic!("{Backup:?}: {failure}"));
     let listed = succeeded(synod_backup(spare.machine, &["list", BACKUPS]).await);
-    let listed = listed.as_array().into_iter().flatten().find(|listed| listed["backup"] == backup);
+    let listed = listed
+        .as_array()
+        .into_iter()
+        .flatten()
+        .find(|listed| listed["backup"] == created["backup"]);
     let is_one_moment = listed.and_then(|listed| listed["one_moment"].as_bool());
     let mut moments =
         Moments::new(period, is_one_moment.expect("a backup is listed with its kind"));
 
     let urls = format!("--initial-advertise-peer-urls={}", spare.url(PEER_PORT));
-    let restore = ["restore", BACKUPS, "--name", &name, "--data-dir", DATA_DIRECTORY, &urls];
+    let mut restore =
+        vec!["restore", BACKUPS, "--name", &name, "--data-dir", DATA_DIRECTORY, &urls];
+    // A cluster with scheduled backups encrypts this one, too.
+    if !created["recovery_key_id"].is_null() {
+        let key: String = RECOVERY_KEY.iter().map(|byte| format!("{byte:02x}")).collect();
+        spare.machine.visit(|| std::fs::write(KEY_FILE, key)).expect("its disk works");
+        restore.extend(["--recovery-key-file", KEY_FILE]);
+    }
     succeeded(synod_backup(spare.machine, &restore).await);
     spare.start();
     let (client, workloads) = (Client::at(world, &spare), world.workloads.borrow().clone());

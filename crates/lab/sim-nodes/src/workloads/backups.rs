@@ -19,7 +19,7 @@ use tokio::time::sleep;
 const BUCKET: Bucket = Bucket("backups");
 const EVERY: Duration = Duration::from_secs(10);
 const KEEP: Duration = Duration::from_hours(1);
-const RECOVERY_KEY: [u8; 32] = [7; 32];
+pub(crate) const RECOVERY_KEY: [u8; 32] = [7; 32];
 
 pub(super) struct Backups {
     store: Rc<Node>,

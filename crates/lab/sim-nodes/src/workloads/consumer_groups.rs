@@ -174,11 +174,11 @@ impl Workload for ConsumerGroups {
         Ok(())
     }
 
-    fn history(&self) -> Option<&History> {
-        Some(&self.offsets)
-    }
-
-    async fn state(&self, client: &Client) -> Attempt<State> {
-        Ok(State::from_iter(committed(client).await?.map(|offset| (REGISTER.to_owned(), offset))))
+    /// The offsets are beyond the topic's end, so no backup keeps them.
+    async fn check(&self, client: &Client) -> Attempt {
+        let state = async {
+            Ok(State::from_iter(committed(client).await?.map(|offset| (REGISTER.into(), offset))))
+        };
+        self.offsets.read_all_and_check(client, state).await
     }
 }

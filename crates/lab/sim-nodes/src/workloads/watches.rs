@@ -3,7 +3,7 @@
 use super::Workload;
 use crate::checks::Changes;
 use crate::clients::{Client, TIMEOUT};
-use crate::failure::{Attempt, Failure};
+use crate::failure::{Attempt, Failure, expect};
 use crate::payload::{payload, value_of};
 use async_trait::async_trait;
 use synod_client::{Get, Watch};
@@ -30,13 +30,18 @@ pub(super) async fn put_change(client: &Client, prefix: &str, changes: &Changes<
 impl Watches {
     /// Begins some revisions ago.
     async fn watch(&self, client: &Client) -> Attempt {
-        let etcd = client.chance.choose(&[client.etcd(), client.etcd_with_failover()]);
+        let (etcd, members) = (client.etcd_with_failover(), client.world.members());
         let now = etcd.get(Get::new(PREFIX)).await?.revision;
         let first = (now - client.chance.choose(&[0, 5, 100])).max(1);
         let mut watcher = etcd.watch(Watch::prefix(PREFIX).from(first)).await?;
         let stream = self.changes.begin_stream();
         loop {
-            for event in timeout(2 * TIMEOUT, watcher.next()).await??.events {
+            // A watcher has no timeout: a member that cannot serve it must end the watch.
+            let Ok(changes) = timeout(TIMEOUT, watcher.next()).await else {
+                expect(members.iter().all(|it| client.world.is_member(it)), "members have left")?;
+                continue;
+            };
+            for event in changes?.events {
                 let changed = event.kv.unwrap_or_default();
                 self.changes.delivered(stream, changed.mod_revision, value_of(&changed.value));
             }

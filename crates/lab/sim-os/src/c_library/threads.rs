@@ -10,6 +10,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
+/// Of `prctl`, from Linux 6.17 on.
+const PR_FUTEX_HASH: c_int = 78;
+const PR_FUTEX_HASH_SET_SLOTS: c_long = 1;
+const FUTEX_SLOTS: c_long = 4096;
+
 type Routine = extern "C" fn(*mut c_void) -> *mut c_void;
 
 struct NewThread {
@@ -52,6 +57,8 @@ pub fn bind_to_core(choice: Option<usize>) {
         libc::CPU_ZERO(&mut cores);
         libc::CPU_SET(chosen.unwrap_or(libc::sched_getcpu() as usize), &mut cores);
         libc::sched_setaffinity(0, size_of::<cpu_set_t>(), &cores);
+        // Linux sizes the table of futexes for the cores, but here hundreds of threads wait.
+        libc::prctl(PR_FUTEX_HASH, PR_FUTEX_HASH_SET_SLOTS, FUTEX_SLOTS, 0, 0);
         // A thread that is woken then does not preempt the one that is about to sleep.
         libc::sched_setscheduler(0, libc::SCHED_BATCH, &std::mem::zeroed());
     }
