@@ -1,4 +1,4 @@
-//! The memory allocator of the binary, and its settings. This is the one crate with `unsafe` code.
+//! The memory allocator of the binary, and its settings. This is the binary's one crate with `unsafe` code.
 
 use libmimalloc_sys::{mi_collect, mi_option_get, mi_option_set_default, mi_option_t};
 
