@@ -95,7 +95,7 @@ impl Client {
         }
     }
 
-    async fn is_member_ready(&self) -> bool {
+    pub(crate) async fn is_member_ready(&self) -> bool {
         let probe = ::http::Request::get("/readyz").body(Bytes::new()).expect("it is valid");
         let response = timeout(PROBE_TIMEOUT, self.http(CLIENT_PORT, probe)).await;
         matches!(response, Ok(Ok(response)) if response.status().is_success())

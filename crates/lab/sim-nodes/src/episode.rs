@@ -3,16 +3,12 @@
 use crate::chance::Chance;
 use crate::faults::{Fault, Scene};
 use crate::operator::Operator;
-use crate::plan::{Episode, Step};
+use crate::plan::{Episode, LONG_FAULT, Step};
 use crate::session::Sessions;
 use futures::future::{OptionFuture, join, join_all};
 use std::rc::Rc;
-use std::time::Duration;
 use tokio::time::sleep;
 use tracing::info;
-
-/// From this length on, clients must succeed during a fault that leaves a majority able.
-const LONG_FAULT: Duration = Duration::from_secs(5);
 
 pub(crate) async fn run(episode: &Episode, operator: &Rc<Operator>, sessions: &Sessions) {
     if episode.awaits_health {

@@ -5,7 +5,7 @@ use crate::clients::Client;
 use crate::cluster::Node;
 use crate::failure::{Attempt, Failure, expect};
 use crate::promise::Promise;
-use crate::world::World;
+use crate::world::{PATIENCE, World};
 use bytes::Bytes;
 use std::rc::Rc;
 use std::time::Duration;
@@ -129,6 +129,18 @@ pub(crate) async fn await_finding(world: &Rc<World>, silent: &Rc<Node>) {
             return;
         }
         require!(Health, elapsed() < deadline, "{} is not named in {findings:?}", silent.name);
+    }
+}
+
+/// Waits until `/readyz` has passed at every member.
+pub(crate) async fn await_all_ready(world: &Rc<World>) {
+    let deadline = elapsed() + PATIENCE;
+    for member in world.members() {
+        let client = Client::at(world, &member);
+        while !client.is_member_ready().await {
+            require!(Progress, elapsed() < deadline, "{} does not become ready", member.name);
+            sleep(Duration::from_secs(1)).await;
+        }
     }
 }
 

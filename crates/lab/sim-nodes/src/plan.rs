@@ -23,6 +23,12 @@ const LIMITS: &[&[&str]] = &[
 const SERVICES_MIN: usize = 3;
 const EPISODES: usize = 12;
 const FAULT_MILLISECONDS: [u64; 5] = [100, 500, 2_000, 5_000, 15_000];
+/// From this length on, clients must succeed during a fault that leaves a majority able.
+pub(crate) const LONG_FAULT: Duration = Duration::from_secs(5);
+
+/// One in so many episodes has nothing but such a fault.
+const LONE_FAULT_ODDS: usize = 4;
+
 const DELAY_MAX: Duration = Duration::from_secs(3);
 
 /// The cluster of a run.
@@ -89,8 +95,13 @@ impl Plan {
         self.workloads.retain(|workload| workload.name != name);
         self.workloads.extend(WORKLOADS.iter().filter(|workload| workload.name == name));
         for episode in self.episodes.iter_mut().step_by(3) {
-            let faults = FAULTS.iter().chain([&CANARY]).filter(|fault| fault.name == name);
-            episode.faults.extend(faults.map(|fault| draw_step(&chance, *fault)));
+            match FAULTS.iter().chain([&CANARY]).find(|fault| fault.name == name) {
+                Some(fault) if chance.one_in(2) => {
+                    *episode = Episode::of_lone_fault(&chance, *fault)
+                }
+                Some(fault) => episode.faults.push(draw_step(&chance, *fault)),
+                None => {}
+            }
             if let Some(procedure) = PROCEDURES.iter().find(|procedure| procedure.name == name) {
                 episode.procedure = Some(draw_step(&chance, *procedure));
             }
@@ -137,11 +148,22 @@ fn draw_step<T>(chance: &Chance, part: T) -> Step<T> {
 }
 
 fn draw_episode(chance: &Chance, faults: &[Fault], procedures: &[Procedure]) -> Episode {
+    if chance.one_in(LONE_FAULT_ODDS) {
+        return Episode::of_lone_fault(chance, chance.choose(faults));
+    }
     let faults = chance.sample(faults, 1 + chance.below(2));
     Episode {
         awaits_health: chance.one_in(2),
         faults: faults.into_iter().map(|fault| draw_step(chance, fault)).collect(),
         procedure: chance.one_in(3).then(|| draw_step(chance, chance.choose(procedures))),
+    }
+}
+
+impl Episode {
+    /// A long fault of a healthy cluster, during which clients must succeed.
+    fn of_lone_fault(chance: &Chance, fault: Fault) -> Self {
+        let step = Step { duration: LONG_FAULT, ..draw_step(chance, fault) };
+        Self { awaits_health: true, faults: vec![step], procedure: None }
     }
 }
 

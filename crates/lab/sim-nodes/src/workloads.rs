@@ -15,6 +15,7 @@ mod recreation;
 mod registers;
 mod rights;
 pub(crate) mod sagas;
+mod table_streams;
 mod transfers;
 mod watches;
 mod znodes;
@@ -95,6 +96,7 @@ pub(crate) const WORKLOADS: &[WorkloadKind] = &[
     kind("feeds", "streams", || Rc::new(feeds::Feeds::default())),
     kind("items", "tables", || Rc::new(Registers::new(items::Items))),
     kind("transfers", "tables", || Rc::new(transfers::Transfers)),
+    kind("table_streams", "tables", || Rc::new(table_streams::TableStreams::default())),
     kind("recreation", "tables", || Rc::new(recreation::Recreation::default())),
     kind("commits", "commits", || Rc::new(commits::Commits::default())),
     kind("sagas", "sagas", || Rc::new(sagas::Sagas::start())),

@@ -15,10 +15,15 @@ pub(crate) const INDEXED: &str = "colour";
 #[derive(Clone, Copy)]
 pub(crate) struct Table(pub(crate) &'static str);
 
+const STREAM_OPERATIONS: [&str; 4] =
+    ["ListStreams", "DescribeStream", "GetShardIterator", "GetRecords"];
+
 pub(crate) async fn send(client: &Client, operation: &str, body: Json) -> Attempt<Json> {
+    let service =
+        if STREAM_OPERATIONS.contains(&operation) { "DynamoDBStreams" } else { "DynamoDB" };
     let request = Request::post("/")
         .header("content-type", "application/x-amz-json-1.0")
-        .header("x-amz-target", format!("DynamoDB_20120810.{operation}"))
+        .header("x-amz-target", format!("{service}_20120810.{operation}"))
         .body(body.to_string().into());
     let response = client.http(DYNAMODB_PORT, request.expect("it is valid")).await?;
     let text = || format!("{} {}", response.status(), String::from_utf8_lossy(response.body()));

@@ -1,6 +1,7 @@
 //! One commit over a key, a znode, an item, a file and a message. Once any of them was seen, all are there.
 
 use super::Workload;
+use super::feeds::create_feed;
 use super::files::read_objects;
 use super::keys::read_prefix;
 use super::messages::value_in;
@@ -16,6 +17,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use synod_client::Get;
 use synod_client::transactions::{Commit, Item, Message, Outcome, Protocol};
+use synod_kafka_wire::records::Record;
 
 const KINDS: [&str; 5] = ["key", "znode", "item", "file", "message"];
 const PREFIX: &str = "commits/";
@@ -23,6 +25,9 @@ const PARENT: &str = "/commits";
 const BUCKET: Bucket = Bucket("commits");
 const TABLE: Table = Table("commits");
 const TOPIC: Topic = Topic { name: "commits", partitions: 2 };
+
+/// The feed of the files that commits have renamed.
+const FEED: Topic = Topic { name: "renamed", partitions: 1 };
 
 #[derive(Default)]
 pub(super) struct Commits {
@@ -117,6 +122,7 @@ impl Workload for Commits {
         BUCKET.create(client).await?;
         TABLE.create(client, false).await?;
         TOPIC.create(client).await?;
+        create_feed(client, FEED, &format!("s3://{}/done/", BUCKET.0)).await?;
         create_parent(client, PARENT).await
     }
 
@@ -131,6 +137,17 @@ impl Workload for Commits {
             self.commit(client).await?
         }
         client.succeeded().await;
+        Ok(())
+    }
+
+    async fn check(&self, client: &Client) -> Attempt {
+        self.history.read_all_and_check(client, read_all(client)).await?;
+        let value_in_key = |(_, event): (_, Record)| {
+            let key = String::from_utf8_lossy(&event.key.unwrap_or_default()).into_owned();
+            key.trim_start_matches("done/").parse().expect("a file is named after its value")
+        };
+        let renamed = Vec::from_iter(FEED.read_all(client).await?.into_iter().map(value_in_key));
+        self.history.check_order_in("the feed of files", &renamed);
         Ok(())
     }
 

@@ -20,6 +20,13 @@ pub(super) struct Feeds {
     changes: Changes<i64>,
 }
 
+pub(super) async fn create_feed(client: &Client, topic: Topic, source: &str) -> Attempt {
+    let (topic, source, partitions) =
+        (topic.name.to_owned(), source.to_owned(), topic.partitions as u32);
+    let request = CreateFeedRequest { topic, source, partitions, ..Default::default() };
+    tolerate("exists", call!(client, StreamsClient::create_feed, request))
+}
+
 impl Feeds {
     /// Returns the revision of the change.
     fn delivered(&self, stream: usize, record: &Record) -> i64 {
@@ -46,9 +53,7 @@ impl Feeds {
 #[async_trait(?Send)]
 impl Workload for Feeds {
     async fn prepare(&self, client: &Client) -> Attempt {
-        let (topic, source) = (TOPIC.name.to_owned(), PREFIX.to_owned());
-        let request = CreateFeedRequest { topic, source, partitions: 1, ..Default::default() };
-        tolerate("exists", call!(client, StreamsClient::create_feed, request))
+        create_feed(client, TOPIC, PREFIX).await
     }
 
     fn roles(&self) -> &'static [&'static str] {

@@ -8,6 +8,7 @@ use crate::clients::kafka::{Broker, Coordinated, Topic, check_code, next_message
 use crate::failure::{Attempt, Failure};
 use crate::payload::{Value, payload};
 use async_trait::async_trait;
+use std::time::Duration;
 use synod_kafka_client::{Consumer, Offsets, Producer};
 use synod_kafka_wire::add_partitions_to_txn::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, AddPartitionsToTxnTopic,
@@ -18,10 +19,15 @@ use synod_kafka_wire::produce::{
     PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData,
 };
 use synod_kafka_wire::records::{BatchBuilder, Codec, Record, Sequence, set_sequence};
+use tokio::time::timeout;
 
 const TOPIC: Topic = Topic { name: "transactions", partitions: 2 };
-const IDS: [&str; 4] = ["a", "b", "c", "d"];
-const TRANSACTION_TIMEOUT_MS: i32 = 5000;
+const IDS: [&str; 6] = ["a", "b", "c", "d", "e", "f"];
+const TRANSACTION_TIMEOUT_MS: i32 = 15_000;
+
+/// A producer repeats its `EndTxn` on a new connection after this time, up to so often.
+const END_TIMEOUT: Duration = Duration::from_secs(1);
+const END_ATTEMPTS_MAX: usize = 4;
 
 /// Where a batch has the low byte of its attributes, and the bit that makes it transactional.
 const ATTRIBUTES_AT: usize = 22;
@@ -32,7 +38,7 @@ pub(super) struct KafkaTransactions {
     history: History,
 }
 
-/// One epoch of a transactional id. It ends with the first error.
+/// One epoch of a transactional id. It ends with the first error that it does not retry.
 struct Transactor {
     id: &'static str,
     coordinator: Broker,
@@ -68,7 +74,7 @@ impl Transactor {
     }
 
     /// Opens a transaction, and sends a message to each partition.
-    async fn send(&mut self, value: Value) -> Attempt {
+    async fn send(&mut self, client: &Client, value: Value) -> Attempt {
         let partitions = Vec::from_iter(0..TOPIC.partitions);
         let request = AddPartitionsToTxnRequest {
             v3_and_below_transactional_id: self.id.into(),
@@ -97,12 +103,13 @@ impl Transactor {
             };
             let produced: ProduceResponse = leader.ask(request).await?;
             check_code(produced.responses[0].partition_responses[0].error_code)?;
+            client.world.pause(&client.chance).await;
         }
         self.sequence.first += 1;
         Ok(())
     }
 
-    async fn end(&mut self, committed: bool) -> Attempt {
+    async fn end(&mut self, client: &Client, committed: bool) -> Attempt {
         let Sequence { producer_id, epoch: producer_epoch, .. } = self.sequence;
         let request = EndTxnRequest {
             transactional_id: self.id.into(),
@@ -110,7 +117,15 @@ impl Transactor {
             producer_epoch,
             committed,
         };
-        check_code(self.coordinator.ask::<EndTxnResponse>(request).await?.error_code)
+        for _ in 0..END_ATTEMPTS_MAX {
+            let asking = self.coordinator.ask::<EndTxnResponse>(request.clone());
+            if let Ok(Ok(ended)) = timeout(END_TIMEOUT, asking).await {
+                return check_code(ended.error_code);
+            }
+            self.coordinator =
+                Broker::coordinator(client, Coordinated::Transaction, self.id).await?;
+        }
+        Err(Failure::unknown("the coordinator does not respond"))
     }
 }
 
@@ -152,14 +167,14 @@ impl Workload for KafkaTransactions {
             let value = client.world.new_value();
             if client.chance.one_in(4) {
                 // The history lacks its value, so no read may show it.
-                transactor.send(value).await?;
-                transactor.end(false).await?;
+                transactor.send(client, value).await?;
+                transactor.end(client, false).await?;
             } else {
                 let names = (0..TOPIC.partitions).map(|partition| format!("{partition} {value}"));
                 let request = async {
-                    let sent = transactor.send(value).await;
+                    let sent = transactor.send(client, value).await;
                     sent.map_err(|failure| Failure::NotDone(failure.to_string()))?;
-                    transactor.end(true).await
+                    transactor.end(client, true).await
                 };
                 self.history.write_all(client, (names.collect(), value), request).await?;
             }
