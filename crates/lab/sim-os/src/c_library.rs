@@ -11,7 +11,7 @@
 ///
 /// A variadic function is defined with all the arguments that it may have. Linux passes integers in the same way for both.
 macro_rules! intercept {
-    ($(fn $name:ident($call:ident $(, $argument:ident: $type:ty)*) -> $result:ty $body:block)*) => {$(
+    ($(fn $name:ident($call:ident $(, $argument:ident: $type:ty)* $(,)?) -> $result:ty $body:block)*) => {$(
         #[unsafe(no_mangle)]
         unsafe extern "C" fn $name($($argument: $type),*) -> $result {
             #[allow(unused_variables, reason = "the real function needs all arguments")]

@@ -9,7 +9,7 @@
 //! # Invariants
 //! - A seed and a build determine a run, down to every byte that is sent or written: its [`Trace`].
 //! - No run depends on an address in memory, on the environment, or on what the program does [`outside`].
-//! - A simulated thread reaches no real socket, file or clock. Most calls that would end the process with `SIGSYS`.
+//! - A simulated thread reaches no real socket, file or clock. A filter ends the process with `SIGSYS` at the most harmful such calls.
 //!
 //! # Boundaries
 //! - An OS process has one simulation, because a second would find the statics that the first has initialized.

@@ -112,7 +112,13 @@ intercept! {
     }
 
     // tokio keeps one pair in a static for its signals, so the pair outlives its process.
-    fn socketpair(call, domain: c_int, kind: c_int, protocol: c_int, pair: *mut [c_int; 2]) -> c_int {
+    fn socketpair(
+        call,
+        domain: c_int,
+        kind: c_int,
+        protocol: c_int,
+        pair: *mut [c_int; 2],
+    ) -> c_int {
         unsafe { pair.write([(); 2].map(|()| call.descriptors.add(None, Object::Inert, true))) };
         Ok(0)
     }
@@ -127,7 +133,13 @@ intercept! {
         Ok(add(call, epoll, false))
     }
 
-    fn epoll_ctl(call, epoll: c_int, operation: c_int, descriptor: c_int, interest: *mut epoll_event) -> c_int {
+    fn epoll_ctl(
+        call,
+        epoll: c_int,
+        operation: c_int,
+        descriptor: c_int,
+        interest: *mut epoll_event,
+    ) -> c_int {
         let (epoll, watched) = (object(call, epoll)?, object(call, descriptor)?);
         if operation == libc::EPOLL_CTL_DEL {
             call.polling.unwatch((epoll, descriptor), watched);
@@ -140,7 +152,13 @@ intercept! {
         Ok(0)
     }
 
-    fn epoll_wait(call, epoll: c_int, events: *mut epoll_event, events_max: c_int, timeout_ms: c_int) -> c_int {
+    fn epoll_wait(
+        call,
+        epoll: c_int,
+        events: *mut epoll_event,
+        events_max: c_int,
+        timeout_ms: c_int,
+    ) -> c_int {
         let epoll = object(call, epoll)?;
         let timeout = u64::try_from(timeout_ms).ok().map(Duration::from_millis);
         let deadline = timeout.map(|timeout| call.deadline(timeout));

@@ -100,7 +100,14 @@ intercept! {
         call.machine().files.tree.rename(&from, &to).map(|()| 0)
     }
 
-    fn renameat2(call, from_directory: c_int, from: *const c_char, to_directory: c_int, to: *const c_char, flags: c_uint) -> c_int {
+    fn renameat2(
+        call,
+        from_directory: c_int,
+        from: *const c_char,
+        to_directory: c_int,
+        to: *const c_char,
+        flags: c_uint,
+    ) -> c_int {
         assert_eq!(flags, libc::RENAME_NOREPLACE, "no other rename is simulated");
         begin_change(call)?;
         let from = unsafe { name_at(call, from_directory, from) }?;
@@ -110,7 +117,14 @@ intercept! {
         tree.rename(&from, &to).map(|()| 0)
     }
 
-    fn linkat(call, from_directory: c_int, from: *const c_char, to_directory: c_int, to: *const c_char, flags: c_int) -> c_int {
+    fn linkat(
+        call,
+        from_directory: c_int,
+        from: *const c_char,
+        to_directory: c_int,
+        to: *const c_char,
+        flags: c_int,
+    ) -> c_int {
         begin_change(call)?;
         let from = unsafe { name_at(call, from_directory, from) }?;
         let to = unsafe { name_at(call, to_directory, to) }?;
@@ -137,7 +151,8 @@ intercept! {
         unsafe { check_exists(call, path) }?;
         let parts = unsafe { text(path) }.split(|byte| *byte == b'/');
         let parts: Vec<_> = parts.filter(|part| !matches!(*part, b"" | b".")).collect();
-        let absolute = CString::new([b"/", &*parts.join(&b'/')].concat()).expect("it was a C string");
+        let absolute =
+            CString::new([b"/", &*parts.join(&b'/')].concat()).expect("it was a C string");
         Ok(unsafe { libc::strdup(absolute.as_ptr()) })
     }
 

@@ -150,7 +150,13 @@ intercept! {
         unsafe { open_at(call, libc::AT_FDCWD, path, flags, mode) }
     }
 
-    fn openat64(call, directory: c_int, path: *const c_char, flags: c_int, mode: c_uint) -> c_int {
+    fn openat64(
+        call,
+        directory: c_int,
+        path: *const c_char,
+        flags: c_int,
+        mode: c_uint,
+    ) -> c_int {
         unsafe { open_at(call, directory, path, flags, mode) }
     }
 
@@ -159,7 +165,13 @@ intercept! {
         Ok(files.read_at(id, at as u64, unsafe { buffer(pointer, length) })? as isize)
     }
 
-    fn pwrite64(call, descriptor: c_int, pointer: *const c_void, length: usize, at: i64) -> isize {
+    fn pwrite64(
+        call,
+        descriptor: c_int,
+        pointer: *const c_void,
+        length: usize,
+        at: i64,
+    ) -> isize {
         Ok(write_at(call, descriptor, Some(at as u64), unsafe { bytes(pointer, length) })? as isize)
     }
 
@@ -217,7 +229,14 @@ intercept! {
         Ok(0)
     }
 
-    fn statx(call, directory: c_int, path: *const c_char, flags: c_int, mask: c_uint, extended: *mut libc::statx) -> c_int {
+    fn statx(
+        call,
+        directory: c_int,
+        path: *const c_char,
+        flags: c_int,
+        mask: c_uint,
+        extended: *mut libc::statx,
+    ) -> c_int {
         // So `std` finds out whether the function exists.
         if path.is_null() {
             return Err(libc::EFAULT);

@@ -104,7 +104,9 @@ unsafe fn set_option(timeouts: &mut Timeouts, option: (c_int, c_int), value: *co
 
 intercept! {
     fn socket(call, domain: c_int, kind: c_int, protocol: c_int) -> c_int {
-        if domain != libc::AF_INET || kind & !(libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC) != libc::SOCK_STREAM {
+        if domain != libc::AF_INET
+            || kind & !(libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC) != libc::SOCK_STREAM
+        {
             return Err(libc::EAFNOSUPPORT);
         }
         let machine = call.caller.machine;
@@ -123,8 +125,15 @@ intercept! {
         Ok(0)
     }
 
-    fn accept4(call, descriptor: c_int, address: *mut sockaddr, length: *mut socklen_t, flags: c_int) -> c_int {
-        let (socket, remote) = when_ready(call, descriptor, |call, listener| call.network.accept(listener))?;
+    fn accept4(
+        call,
+        descriptor: c_int,
+        address: *mut sockaddr,
+        length: *mut socklen_t,
+        flags: c_int,
+    ) -> c_int {
+        let (socket, remote) =
+            when_ready(call, descriptor, |call, listener| call.network.accept(listener))?;
         unsafe { write_address(remote, address, length) };
         Ok(add(call, Object::Socket(socket), flags & libc::SOCK_NONBLOCK != 0))
     }
@@ -138,11 +147,23 @@ intercept! {
         }
     }
 
-    fn send(call, descriptor: c_int, pointer: *const c_void, length: usize, flags: c_int) -> isize {
+    fn send(
+        call,
+        descriptor: c_int,
+        pointer: *const c_void,
+        length: usize,
+        flags: c_int,
+    ) -> isize {
         Ok(send_all_that_fits(call, descriptor, unsafe { bytes(pointer, length) })? as isize)
     }
 
-    fn recv(call, descriptor: c_int, pointer: *mut c_void, length: usize, flags: c_int) -> isize {
+    fn recv(
+        call,
+        descriptor: c_int,
+        pointer: *mut c_void,
+        length: usize,
+        flags: c_int,
+    ) -> isize {
         Ok(receive(call, descriptor, unsafe { buffer(pointer, length) }, flags)? as isize)
     }
 
@@ -151,25 +172,51 @@ intercept! {
         call.network.shut_down(socket, how, now).map(|()| 0)
     }
 
-    fn getsockname(call, descriptor: c_int, address: *mut sockaddr, length: *mut socklen_t) -> c_int {
+    fn getsockname(
+        call,
+        descriptor: c_int,
+        address: *mut sockaddr,
+        length: *mut socklen_t,
+    ) -> c_int {
         let socket = socket_of(call, descriptor)?;
         unsafe { write_address(call.network.local_address(socket), address, length) };
         Ok(0)
     }
 
-    fn getpeername(call, descriptor: c_int, address: *mut sockaddr, length: *mut socklen_t) -> c_int {
+    fn getpeername(
+        call,
+        descriptor: c_int,
+        address: *mut sockaddr,
+        length: *mut socklen_t,
+    ) -> c_int {
         let socket = socket_of(call, descriptor)?;
         unsafe { write_address(call.network.remote_address(socket)?, address, length) };
         Ok(0)
     }
 
-    fn setsockopt(call, descriptor: c_int, level: c_int, name: c_int, value: *const c_void, length: socklen_t) -> c_int {
+    fn setsockopt(
+        call,
+        descriptor: c_int,
+        level: c_int,
+        name: c_int,
+        value: *const c_void,
+        length: socklen_t,
+    ) -> c_int {
         let socket = socket_of(call, descriptor)?;
-        call.network.change_timeouts(socket, |timeouts| unsafe { set_option(timeouts, (level, name), value) });
+        call.network.change_timeouts(socket, |timeouts| unsafe {
+            set_option(timeouts, (level, name), value)
+        });
         Ok(0)
     }
 
-    fn getsockopt(call, descriptor: c_int, level: c_int, name: c_int, value: *mut c_void, length: *mut socklen_t) -> c_int {
+    fn getsockopt(
+        call,
+        descriptor: c_int,
+        level: c_int,
+        name: c_int,
+        value: *mut c_void,
+        length: *mut socklen_t,
+    ) -> c_int {
         let socket = socket_of(call, descriptor)?;
         if (level, name) != (libc::SOL_SOCKET, libc::SO_ERROR) {
             return Err(libc::ENOPROTOOPT);
@@ -179,7 +226,13 @@ intercept! {
     }
 
     // The real function only converts a number, so that the real `freeaddrinfo` can free its result.
-    fn getaddrinfo(call, name: *const c_char, service: *const c_char, hints: *const addrinfo, found: *mut *mut addrinfo) -> c_int {
+    fn getaddrinfo(
+        call,
+        name: *const c_char,
+        service: *const c_char,
+        hints: *const addrinfo,
+        found: *mut *mut addrinfo,
+    ) -> c_int {
         let address = match &*String::from_utf8_lossy(unsafe { text(name) }) {
             "localhost" => Some(Ipv4Addr::LOCALHOST),
             name => call.address_of_name(name),

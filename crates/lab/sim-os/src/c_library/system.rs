@@ -80,13 +80,17 @@ intercept! {
     }
 
     // No signal is simulated, and Ctrl-C still ends the real process.
-    fn sigaction(call, signal: c_int, new: *const libc::sigaction, old: *mut libc::sigaction) -> c_int {
+    fn sigaction(
+        call,
+        signal: c_int,
+        new: *const libc::sigaction,
+        old: *mut libc::sigaction,
+    ) -> c_int {
         if !old.is_null() {
             unsafe { old.write_bytes(0, 1) };
         }
         Ok(0)
     }
-
 
     fn fork(call) -> c_int {
         Err(libc::ENOSYS)
@@ -99,7 +103,7 @@ intercept! {
         actions: *const c_void,
         attributes: *const c_void,
         arguments: *const *mut c_char,
-        environment: *const *mut c_char
+        environment: *const *mut c_char,
     ) -> c_int {
         Ok(libc::ENOSYS)
     }

@@ -109,7 +109,7 @@ intercept! {
         handle: *mut pthread_t,
         attributes: *const pthread_attr_t,
         routine: Routine,
-        argument: *mut c_void
+        argument: *mut c_void,
     ) -> c_int {
         let process = call.caller.process;
         let thread = call.scheduler.add_thread(process);
@@ -142,7 +142,11 @@ intercept! {
     }
 
     fn clock_nanosleep(
-        call, clock: c_int, flags: c_int, time: *const timespec, left: *mut timespec
+        call,
+        clock: c_int,
+        flags: c_int,
+        time: *const timespec,
+        left: *mut timespec,
     ) -> c_int {
         assert_eq!(flags, 0, "only relative sleep is simulated");
         call.sleep(duration(unsafe { *time }));
