@@ -90,13 +90,13 @@ impl Client {
     /// Prepares the next attempt after a failure.
     pub(crate) async fn recover(&self) {
         self.disconnect();
-        if !self.is_sticky || !self.is_member_ready().await {
+        if !self.is_sticky || !self.passes_probe("/readyz").await {
             self.move_on();
         }
     }
 
-    pub(crate) async fn is_member_ready(&self) -> bool {
-        let probe = ::http::Request::get("/readyz").body(Bytes::new()).expect("it is valid");
+    pub(crate) async fn passes_probe(&self, path: &str) -> bool {
+        let probe = ::http::Request::get(path).body(Bytes::new()).expect("it is valid");
         let response = timeout(PROBE_TIMEOUT, self.http(CLIENT_PORT, probe)).await;
         matches!(response, Ok(Ok(response)) if response.status().is_success())
     }

@@ -2,7 +2,7 @@
 
 use crate::chance::Chance;
 use crate::cluster::{DATA_DIRECTORY, Node, PEER_PORT};
-use crate::operator::{await_all_ready, await_finding};
+use crate::operator::{await_finding, await_leaders_everywhere};
 use crate::session::Sessions;
 use crate::world::World;
 use futures::future::{LocalBoxFuture, OptionFuture, join};
@@ -129,7 +129,7 @@ impl Scene<'_> {
         self.last().await;
         // A member that reaches both ends can lead.
         if link.is_cut && count == 1 && self.must_progress.is_some() {
-            await_all_ready(self.world).await;
+            await_leaders_everywhere(self.world).await;
         }
         pairs.iter().for_each(|(from, to)| from.set_link(*to, Link::default()));
     }

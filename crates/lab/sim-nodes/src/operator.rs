@@ -132,13 +132,13 @@ pub(crate) async fn await_finding(world: &Rc<World>, silent: &Rc<Node>) {
     }
 }
 
-/// Waits until `/readyz` has passed at every member.
-pub(crate) async fn await_all_ready(world: &Rc<World>) {
+/// Waits until every member has confirmed a linearizable read.
+pub(crate) async fn await_leaders_everywhere(world: &Rc<World>) {
     let deadline = elapsed() + PATIENCE;
     for member in world.members() {
         let client = Client::at(world, &member);
-        while !client.is_member_ready().await {
-            require!(Progress, elapsed() < deadline, "{} does not become ready", member.name);
+        while !client.passes_probe("/readyz/linearizable_read").await {
+            require!(Progress, elapsed() < deadline, "{} has no leader", member.name);
             sleep(Duration::from_secs(1)).await;
         }
     }
