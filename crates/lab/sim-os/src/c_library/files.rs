@@ -110,7 +110,7 @@ pub(super) unsafe fn open_at(
         begin_change(call)?;
     }
     let name = unsafe { name_at(call, directory, path) }?;
-    let file = call.machine().files.open(&name, flags, mode & 0o777)?;
+    let file = call.machine().files.open_file(&name, flags, mode & 0o777)?;
     Ok(add(call, Object::File(call.caller.machine, file), false))
 }
 

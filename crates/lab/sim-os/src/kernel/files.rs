@@ -98,7 +98,7 @@ impl FileSystem {
         self.capacity_bytes.saturating_sub(self.foreign_bytes + self.tree.used_bytes())
     }
 
-    pub(crate) fn open(&mut self, name: &Name, flags: i32, mode: u32) -> Result<OpenFileId> {
+    pub(crate) fn open_file(&mut self, name: &Name, flags: i32, mode: u32) -> Result<OpenFileId> {
         let has = |flag: i32| flags & flag == flag;
         let inode = match self.tree.find(name) {
             Ok(_) if has(libc::O_CREAT | libc::O_EXCL) => return Err(libc::EEXIST),
