@@ -19,6 +19,10 @@ use tokio::time::sleep;
 const BUCKET: Bucket = Bucket("backups");
 const EVERY: Duration = Duration::from_secs(10);
 const KEEP: Duration = Duration::from_hours(1);
+
+/// A failed maintenance is retried after an eighth of this. Until then, health reports it.
+const VERIFY_EVERY: Duration = Duration::from_mins(4);
+
 pub(crate) const RECOVERY_KEY: [u8; 32] = [7; 32];
 
 pub(super) struct Backups {
@@ -57,7 +61,7 @@ impl Workload for Backups {
             every_ms,
             keep_all_ms: keep_ms,
             keep_ms,
-            verify_every_ms: keep_ms,
+            verify_every_ms: VERIFY_EVERY.as_millis() as u64,
             warn_after_ms: keep_ms,
         };
         let recovery_key = Bytes::from_static(&RECOVERY_KEY);
