@@ -53,6 +53,7 @@ pub(crate) const FAULTS: &[Fault] = &[
     fault!(cut_links, spares_majority: true),
     fault!(flapping_links, spares_majority: false),
     fault!(slow_links, spares_majority: true),
+    fault!(narrow_links, spares_majority: false),
     fault!(reset_connections, spares_majority: false),
     fault!(forgotten_connections, spares_majority: false),
     fault!(delayed_connections, spares_majority: false),
@@ -189,6 +190,7 @@ async fn pause(scene: &Scene<'_>) {
 
 /// Single threads of one or all members sleep in the middle of their work.
 async fn stalled_threads(scene: &Scene<'_>) {
+    scene.world.has_delayed_requests.set(true);
     let (one_in, longest) =
         scene.chance.choose(&[(20, 20 * MILLISECOND), (200, SECOND), (500, 30 * SECOND)]);
     let nodes = scene.chance.choose(&[vec![Rc::clone(&scene.victim)], scene.world.members()]);
@@ -221,7 +223,12 @@ async fn cut_links(scene: &Scene<'_>) {
 
 async fn slow_links(scene: &Scene<'_>) {
     let latency = scene.chance.choose(&[10, 100, 700]) * MILLISECOND;
-    scene.change_links(Link { is_cut: false, latency }).await;
+    scene.change_links(Link { latency, ..Link::default() }).await;
+}
+
+async fn narrow_links(scene: &Scene<'_>) {
+    let bytes_per_second = Some(scene.chance.choose(&[16 << 10, 128 << 10]));
+    scene.change_links(Link { bytes_per_second, ..Link::default() }).await;
 }
 
 /// The links between all members come and go.
@@ -248,20 +255,19 @@ async fn forgotten_connections(scene: &Scene<'_>) {
 
 /// Requests and messages arrive late, often after their senders have given up and sent newer ones.
 async fn delayed_connections(scene: &Scene<'_>) {
-    let delay_max = scene.chance.choose(&[SECOND, 20 * SECOND]);
-    scene
-        .hit_connections(
-            |_| true,
-            |connection| connection.hold_incoming(scene.chance.up_to(delay_max)),
-        )
-        .await;
+    scene.world.has_delayed_requests.set(true);
+    let delay_max = scene.chance.choose(&[SECOND, 4 * SECOND, 20 * SECOND]);
+    let hold = |connection: Connection| connection.hold_incoming(scene.chance.up_to(delay_max));
+    let kinds: [fn(&Connection) -> bool; 2] = [|_| true, |it| !is_of_peers(it)];
+    scene.hit_connections(scene.chance.choose(&kinds), hold).await;
+}
+
+fn is_of_peers(connection: &Connection) -> bool {
+    [connection.local.port(), connection.remote.port()].contains(&PEER_PORT)
 }
 
 /// Only between members: the protocols of clients rely on TCP or TLS for that.
 async fn flipped_bits(scene: &Scene<'_>) {
-    let is_of_peers = |connection: &Connection| {
-        [connection.local.port(), connection.remote.port()].contains(&PEER_PORT)
-    };
     scene.hit_connections(is_of_peers, Connection::corrupt).await;
 }
 

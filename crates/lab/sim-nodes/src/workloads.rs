@@ -11,6 +11,7 @@ mod keys;
 mod leases;
 mod locks;
 mod messages;
+mod plain_messages;
 mod recreation;
 mod registers;
 mod rights;
@@ -89,6 +90,7 @@ pub(crate) const WORKLOADS: &[WorkloadKind] = &[
     kind("ephemerals", "zookeeper", || Rc::new(znodes::Ephemerals)),
     kind("files", "files", || Rc::new(Registers::new(files::Files))),
     kind("messages", "streams", || Rc::new(messages::Messages::default())),
+    kind("plain_messages", "streams", || Rc::new(plain_messages::PlainMessages::default())),
     kind("kafka_transactions", "streams", || {
         Rc::new(kafka_transactions::KafkaTransactions::default())
     }),

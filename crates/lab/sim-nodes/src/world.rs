@@ -44,6 +44,8 @@ pub(crate) struct World {
     /// The one member whose files may be damaged.
     pub(crate) damaged: OnceCell<Rc<Node>>,
     pub(crate) acknowledged_writes: Cell<u64>,
+    /// Whether a fault has kept requests from a node that was running.
+    pub(crate) has_delayed_requests: Cell<bool>,
     machines_added: Cell<usize>,
     values_drawn: Cell<Value>,
     faults: Cell<u32>,
@@ -63,6 +65,7 @@ impl World {
             workloads: RefCell::default(),
             damaged: OnceCell::new(),
             acknowledged_writes: Cell::new(0),
+            has_delayed_requests: Cell::new(false),
             machines_added: Cell::new(0),
             values_drawn: Cell::new(0),
             faults: Cell::new(0),
@@ -105,9 +108,14 @@ impl World {
     /// Wakes all sessions, and returns while their requests are under way. Most bugs need a request at the moment of a fault.
     pub(crate) async fn begin_burst(&self) {
         let lead = self.chance.up_to(BURST);
-        self.burst_ends_at.set(elapsed() + lead + BURST / 2);
-        self.burst_begins.notify_waiters();
+        self.burst_for(lead + BURST / 2);
         sleep(lead).await;
+    }
+
+    /// Wakes all sessions. None pauses during this time.
+    pub(crate) fn burst_for(&self, duration: Duration) {
+        self.burst_ends_at.update(|end| end.max(elapsed() + duration));
+        self.burst_begins.notify_waiters();
     }
 
     /// The pause of a session after a success.

@@ -3,9 +3,13 @@
 use super::{Client, TIMEOUT};
 use crate::cluster::KAFKA_PORT;
 use crate::failure::{Attempt, Failure, expect, tolerate};
+use bytes::Bytes;
 use synod_kafka_client::{Consumer, Edge, IfMissing, Offsets, Options};
 use synod_kafka_wire::find_coordinator::{FindCoordinatorRequest, FindCoordinatorResponse};
 use synod_kafka_wire::metadata::{MetadataRequest, MetadataResponse};
+use synod_kafka_wire::produce::{
+    PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData,
+};
 use synod_kafka_wire::records::Record;
 use synod_kafka_wire::{
     ErrorCode, Request, RequestHeader, Response, decode_response, encode_request,
@@ -75,6 +79,7 @@ impl Topic {
 
 /// A connection that retries nothing.
 pub(crate) struct Broker {
+    pub(crate) address: String,
     socket: TcpStream,
     requests_sent: i32,
 }
@@ -91,8 +96,9 @@ pub(crate) fn check_code(code: ErrorCode) -> Attempt {
 }
 
 impl Broker {
-    async fn connect(address: String) -> Attempt<Self> {
-        Ok(Self { socket: timeout(TIMEOUT, TcpStream::connect(address)).await??, requests_sent: 0 })
+    pub(crate) async fn connect(address: String) -> Attempt<Self> {
+        let socket = timeout(TIMEOUT, TcpStream::connect(&address)).await??;
+        Ok(Self { address, socket, requests_sent: 0 })
     }
 
     pub(crate) async fn coordinator(
@@ -128,6 +134,26 @@ impl Broker {
         }
         expect(leaders.len() == topic.partitions as usize, "the topic is not listed")?;
         Ok(leaders)
+    }
+
+    /// Appends a batch, and returns its offset.
+    pub(crate) async fn produce(
+        &mut self,
+        (topic, index): (Topic, i32),
+        transactional_id: Option<&str>,
+        batch: Bytes,
+    ) -> Attempt<i64> {
+        let partition_data = vec![PartitionProduceData { index, records: Some(batch) }];
+        let request = ProduceRequest {
+            transactional_id: transactional_id.map(Into::into),
+            acks: -1,
+            timeout_ms: TIMEOUT.as_millis() as i32,
+            topic_data: vec![TopicProduceData { name: topic.name.into(), partition_data }],
+        };
+        let produced: ProduceResponse = self.ask(request).await?;
+        let result = &produced.responses[0].partition_responses[0];
+        check_code(result.error_code)?;
+        Ok(result.base_offset)
     }
 
     /// Sends a request of the newest version.

@@ -19,6 +19,9 @@ use tokio::time::sleep;
 const BACKUPS: &str = "/backups";
 const KEY_FILE: &str = "/recovery-key";
 
+/// Without a fault, a backup has chosen its states within this time.
+const PINNING: Duration = Duration::from_millis(30);
+
 /// How soon the end of a command is noticed.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
@@ -58,7 +61,7 @@ pub(super) async fn restore_drill(operator: &Operator, _: &Chance) {
     let name = format!("d{}", world.new_value());
     let spare = Node::new(&name, Hardware::default(), Vec::new());
     let create = async |client: &Client| {
-        world.begin_burst().await;
+        world.burst_for(PINNING);
         let (begun, endpoint) = (elapsed(), client.node().address(CLIENT_PORT));
         let created =
             synod_backup(spare.machine, &["create", BACKUPS, "--endpoints", &endpoint]).await?;

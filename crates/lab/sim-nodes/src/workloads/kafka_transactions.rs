@@ -15,9 +15,6 @@ use synod_kafka_wire::add_partitions_to_txn::{
 };
 use synod_kafka_wire::end_txn::{EndTxnRequest, EndTxnResponse};
 use synod_kafka_wire::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
-use synod_kafka_wire::produce::{
-    PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData,
-};
 use synod_kafka_wire::records::{BatchBuilder, Codec, Record, Sequence, set_sequence};
 use tokio::time::timeout;
 
@@ -47,7 +44,7 @@ struct Transactor {
     sequence: Sequence,
 }
 
-fn batch_of(value: Option<Value>) -> BatchBuilder {
+pub(super) fn batch_of(value: Option<Value>) -> BatchBuilder {
     let mut batch = BatchBuilder::default();
     batch.push(&Record {
         timestamp: -1,
@@ -93,16 +90,7 @@ impl Transactor {
         batch[ATTRIBUTES_AT] |= TRANSACTIONAL;
         set_sequence(&mut batch, self.sequence);
         for (index, leader) in (0..).zip(&mut self.leaders) {
-            let partition_data =
-                vec![PartitionProduceData { index, records: Some(batch.clone().into()) }];
-            let request = ProduceRequest {
-                transactional_id: Some(self.id.into()),
-                acks: -1,
-                timeout_ms: TRANSACTION_TIMEOUT_MS,
-                topic_data: vec![TopicProduceData { name: TOPIC.name.into(), partition_data }],
-            };
-            let produced: ProduceResponse = leader.ask(request).await?;
-            check_code(produced.responses[0].partition_responses[0].error_code)?;
+            leader.produce((TOPIC, index), Some(self.id), batch.clone().into()).await?;
             client.world.pause(&client.chance).await;
         }
         self.sequence.first += 1;

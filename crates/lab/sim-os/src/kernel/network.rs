@@ -52,6 +52,8 @@ pub(crate) struct Network {
     sockets_created: u64,
     /// From the first machine to the second. Others have the default.
     links: BTreeMap<(MachineId, MachineId), Link>,
+    /// When each link with a limited rate has sent all that it was given.
+    busy_until: BTreeMap<(MachineId, MachineId), Time>,
     switched_off: BTreeSet<MachineId>,
     /// When each stream next tries to deliver a segment.
     timers: BTreeSet<(Time, SocketId)>,
@@ -77,6 +79,7 @@ impl Network {
             sockets: BTreeMap::new(),
             sockets_created: 0,
             links: BTreeMap::new(),
+            busy_until: BTreeMap::new(),
             switched_off: BTreeSet::new(),
             timers: BTreeSet::new(),
             changed: Vec::new(),

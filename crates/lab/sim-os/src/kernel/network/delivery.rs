@@ -32,14 +32,16 @@ impl Network {
     pub(super) fn enqueue(&mut self, id: SocketId, mut segment: Segment, now: Time) {
         let (from, to) = (self.socket(id).machine, self.sender(id).remote_machine);
         let latency = self.link(from, to).draw_latency(&mut self.random);
+        let mut sent_at = now;
         if let Segment::Data(bytes) = &mut segment {
+            sent_at = self.occupy((from, to), bytes.len(), now);
             if std::mem::take(&mut self.sender(id).corrupts) {
                 let index = self.random.below(bytes.len() as u64) as usize;
                 bytes[index] ^= 1 << self.random.below(8);
             }
             self.sender(id).outgoing_bytes += bytes.len();
         }
-        self.sender(id).outgoing.push_back((now + latency, segment));
+        self.sender(id).outgoing.push_back((sent_at + latency, segment));
         self.schedule(id);
     }
 

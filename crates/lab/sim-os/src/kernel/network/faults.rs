@@ -13,11 +13,13 @@ pub struct Link {
     pub is_cut: bool,
     /// A segment takes between this time and twice as long.
     pub latency: Duration,
+    /// All connections share it. `None` is unlimited.
+    pub bytes_per_second: Option<u32>,
 }
 
 impl Default for Link {
     fn default() -> Self {
-        Self { is_cut: false, latency: Duration::from_micros(150) }
+        Self { is_cut: false, latency: Duration::from_micros(150), bytes_per_second: None }
     }
 }
 
@@ -34,6 +36,14 @@ impl Network {
 
     pub(crate) fn set_link(&mut self, from: MachineId, to: MachineId, link: Link) {
         self.links.insert((from, to), link);
+    }
+
+    /// Queues bytes behind the others on their link. Returns when the last one has left.
+    pub(super) fn occupy(&mut self, path: (MachineId, MachineId), bytes: usize, now: Time) -> Time {
+        let Some(rate) = self.link(path.0, path.1).bytes_per_second else { return now };
+        let busy_until = self.busy_until.entry(path).or_default();
+        *busy_until = now.max(*busy_until) + Duration::from_secs(bytes as u64) / rate;
+        *busy_until
     }
 
     pub(super) fn carries(&self, from: MachineId, to: MachineId) -> bool {
