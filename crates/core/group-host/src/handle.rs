@@ -5,6 +5,7 @@ use crate::clock::Clock;
 use crate::config::HostConfig;
 use crate::engines::Engines;
 use crate::inbox::{Inbox, PeerMessage};
+use crate::injected::HostFault;
 use crate::log_thread::LogTask;
 use crate::queue::Queue;
 use crate::requests::Requests;
@@ -48,6 +49,8 @@ pub(crate) struct HostShared {
     pub(crate) engines: Weak<Engines>,
     pub(crate) stop_signal: StopSignal,
     pub(crate) in_flight: Arc<Semaphore>,
+    /// Empty outside of tests, so that no request takes its lock.
+    pub(crate) injected: OnceLock<parking_lot::Mutex<Option<HostFault>>>,
 }
 
 /// The size of a node's data.
@@ -216,9 +219,10 @@ impl HostHandle {
     #[must_use]
     pub fn leadership(&self, group: GroupId) -> Leadership {
         let Ok(group) = self.hosted(group) else { return Leadership::default() };
+        let is_hidden = self.injects(&HostFault::Fail(Failure::Refused(Refused::NoLeader)));
         group.with_status(|status| {
             let soft_state = status.group.soft_state;
-            let leader = soft_state.leader.map(|leader| leader.0);
+            let leader = soft_state.leader.filter(|_| !is_hidden).map(|leader| leader.0);
             Leadership { leader, term: soft_state.ballot.round }
         })
     }

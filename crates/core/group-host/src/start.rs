@@ -148,6 +148,7 @@ fn new_handle(
         engines: Arc::downgrade(engines),
         stop_signal: StopSignal::new(),
         in_flight: Arc::new(Semaphore::new(REQUESTS_IN_FLIGHT_MAX)),
+        injected: std::sync::OnceLock::new(),
     };
     HostHandle { shared: Arc::new(shared) }
 }

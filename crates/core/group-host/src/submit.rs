@@ -4,6 +4,7 @@
 use crate::answers::Recipient;
 use crate::failure::StopReason;
 use crate::handle::HostHandle;
+use crate::injected::HostFault;
 use crate::pending::Pending;
 use crate::requests::{Waiter, proposal_result, read_only_result};
 use crate::shared_status::SharedGroup;
@@ -28,6 +29,7 @@ impl HostHandle {
     /// writes of other groups, and is dropped with the future meanwhile.
     pub fn propose(&self, context: &Context, command: &Command) -> CallFuture<Applied> {
         let (group, deadline) = (context.group(), self.deadline());
+        assert!(!self.injects(&HostFault::PanicIn(group)), "an injected fault");
         let timeline = Timeline::begin();
         match self.admit_command(context, command) {
             Ok((payload, permit))
@@ -87,7 +89,7 @@ impl HostHandle {
     ) -> Result<Pending<Applied>, Failure> {
         let (recipient, receiver) = Recipient::new();
         let request = self.add_request(Waiter::Propose(recipient, permit), timeline)?;
-        let only_in_round = context.only_in_term();
+        let only_in_round = context.only_in_term().filter(|_| !self.injects(&HostFault::NoFence));
         let proposal = Proposal { request, payload, deadline, only_in_round };
         self.shared.inbox.propose(context.group(), proposal);
         Ok(Pending { host: self.clone(), kind: Kind::Write, request, receiver })
@@ -119,6 +121,7 @@ impl HostHandle {
         group: GroupId,
         question: LeaseQuestion,
     ) -> CallFuture<Option<LeaseTime>> {
+        assert!(!self.injects(&HostFault::PanicIn(group)), "an injected fault");
         let asked = self.ask(group, question.encode());
         self.explained(async move {
             // An answer that cannot be decoded comes from a node that this one does not understand.
@@ -217,6 +220,9 @@ impl HostHandle {
     /// A hosted group that hears its peers. A request to another one would only wait for its deadline.
     fn connected(&self, group: GroupId) -> Result<Arc<SharedGroup>, Failure> {
         let hosted = self.hosted(group)?;
+        if let Some(failure) = self.injected_failure(group) {
+            return Err(failure);
+        }
         if hosted.is_suspended() { Err(Failure::Refused(Refused::NoLeader)) } else { Ok(hosted) }
     }
 
@@ -234,6 +240,9 @@ impl HostHandle {
     }
 
     fn deadline(&self) -> Instant {
+        if self.injects(&HostFault::NoDeadline) || self.injects(&HostFault::NoFence) {
+            return Instant::NEVER;
+        }
         self.shared.clock.now().after(self.shared.config.request_timeout)
     }
 

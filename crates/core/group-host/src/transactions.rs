@@ -15,6 +15,7 @@ pub use remote::GroupLocator;
 
 use crate::failure::StopReason;
 use crate::handle::HostHandle;
+use crate::injected::HostFault;
 use crate::limits::TRANSACTIONS_IN_FLIGHT_MAX;
 use crate::random;
 use driver::Driver;
@@ -153,7 +154,7 @@ impl Transactions {
                 continue;
             }
             applied.mark_unchanged();
-            match sweeper.look(Config::default(), seed, clock.now(), (group, &shared.reader())) {
+            match sweeper.look(self.config(), seed, clock.now(), (group, &shared.reader())) {
                 Ok(Some(task)) => drop(self.spawn(None, task)),
                 Ok(None) => {}
                 // Another member takes over the leadership, and with it this work.
@@ -167,6 +168,14 @@ impl Transactions {
         }
     }
 
+    fn config(&self) -> Config {
+        let mut config = Config::default();
+        if self.host().injects(&HostFault::KeepIntents) {
+            config.lease = std::time::Duration::from_hours(1);
+        }
+        config
+    }
+
     /// Carries out an effect of a task that runs outside of this node.
     pub fn carry_out(&self, effect: Effect) -> impl Future<Output = Answer> + Send + use<> {
         begin_anywhere(self, effect)
@@ -178,7 +187,7 @@ impl Transactions {
         permit: Option<OwnedSemaphorePermit>,
         start: impl FnOnce(Config, u64, Instant) -> Task<T>,
     ) -> Option<T> {
-        let task = start(Config::default(), seed(), self.host().clock().now());
+        let task = start(self.config(), seed(), self.host().clock().now());
         let (outcome, stages) = self.spawn(permit, task).await.ok()?;
         charge(stages);
         Some(outcome)

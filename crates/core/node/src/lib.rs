@@ -77,5 +77,5 @@ pub use restore::{
 };
 pub use roster::NodeRecord;
 pub use synod_catalog::{CAPACITY_MAX, PlaceSettings, ZONE_BYTES_MAX};
-pub use synod_group_host::{NodeSize, StopReason, Tuning, paths};
+pub use synod_group_host::{HostFault, NodeSize, StopReason, Tuning, paths};
 pub use synod_transport::{ClusterId, PeerTls};
