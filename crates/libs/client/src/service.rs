@@ -144,8 +144,9 @@ impl Instances {
                 // Some changes are gone, but not what they have led to.
                 Some(Err(Error::Refused(refusal))) if refusal.compacted_at.is_some() => {
                     let read = self.client.get(Get::prefix(self.prefix.clone())).await?;
-                    self.watcher = self.client.watch_after(&self.prefix, read.revision).await?;
-                    self.known = servers(&self.prefix, read.kvs);
+                    let found = servers(&self.prefix, read.kvs);
+                    self.begin_anew(found, read.revision, self.watcher.has_met_other_cluster())
+                        .await?;
                 }
                 Some(Err(error)) => return Err(error),
                 None => {
@@ -175,7 +176,17 @@ impl Instances {
         let is_other_history = read.revision < followed
             || (self.client.get(all.at(followed)).await)
                 .is_ok_and(|past| servers(&self.prefix, past.kvs) != self.known);
-        self.watcher = self.client.watch_after(&self.prefix, read.revision).await?;
+        self.begin_anew(found, read.revision, is_other_history).await
+    }
+
+    /// Follows the keys from `revision` on, at which they describe the servers `found`.
+    async fn begin_anew(
+        &mut self,
+        found: Servers,
+        revision: i64,
+        is_other_history: bool,
+    ) -> Result<(), Error> {
+        self.watcher = self.client.watch_after(&self.prefix, revision).await?;
         let old = std::mem::replace(&mut self.known, found);
         if is_other_history {
             self.forgotten.extend(old);

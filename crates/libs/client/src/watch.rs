@@ -197,6 +197,11 @@ impl Watcher {
         self.cursor.next_revision()
     }
 
+    /// Whether its history is gone because the cluster was restored or created again.
+    pub(crate) fn has_met_other_cluster(&self) -> bool {
+        self.cursor.has_met_other_cluster
+    }
+
     fn process(&mut self, response: pb::WatchResponse) -> Result<Option<Changes>, Error> {
         match self.cursor.process(response) {
             Update::Nothing => Ok(None),

@@ -12,6 +12,8 @@ pub(super) struct Cursor {
     opened_at: i64,
     /// The cluster whose revisions these are, once a server has named it.
     cluster_id: Option<u64>,
+    /// Whether a server has named another one since.
+    pub(super) has_met_other_cluster: bool,
 }
 
 /// The meaning of a response.
@@ -34,7 +36,7 @@ pub(super) enum Update {
 
 impl Cursor {
     pub(super) fn new(start: i64) -> Self {
-        Self { next: start, opened_at: start, cluster_id: None }
+        Self { next: start, opened_at: start, cluster_id: None, has_met_other_cluster: false }
     }
 
     pub(super) fn next_revision(&self) -> i64 {
@@ -56,6 +58,7 @@ impl Cursor {
         let named = response.header.as_ref().map(|header| header.cluster_id).filter(|id| *id != 0);
         self.cluster_id = self.cluster_id.or(named);
         if named.is_some() && named != self.cluster_id {
+            self.has_met_other_cluster = true;
             return Update::OtherCluster(now);
         }
         if response.events.is_empty() {
