@@ -37,6 +37,7 @@ macro_rules! real {
     }};
 }
 
+mod allocations;
 mod confinement;
 mod descriptors;
 mod directories;
@@ -45,6 +46,7 @@ mod sockets;
 mod system;
 mod threads;
 
+pub use allocations::CountingAllocator;
 pub(crate) use confinement::confine;
 pub use threads::bind_to_core;
 

@@ -53,12 +53,22 @@ impl Default for Hardware {
     }
 }
 
+/// Counts of system calls.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct Usage {
+    /// Writes to sockets.
+    pub sends: u64,
+    /// Syncs of files and directories.
+    pub syncs: u64,
+}
+
 pub(crate) struct MachineState {
     pub(crate) name: String,
     pub(crate) cores: usize,
     pub(crate) clock: Clock,
     pub(crate) files: FileSystem,
     pub(crate) stalls: Option<Stalls>,
+    pub(crate) usage: Usage,
 }
 
 /// A switch between threads takes up to so long.
@@ -98,6 +108,7 @@ impl Kernel {
             clock: Clock::new(hardware.clock_drift_ppm),
             files: FileSystem::new(hardware.disk_bytes),
             stalls: None,
+            usage: Usage::default(),
         });
         MachineId(self.machines.len() - 1)
     }

@@ -31,8 +31,10 @@ mod kernel;
 mod machine;
 mod simulation;
 
-pub use c_library::bind_to_core;
+pub use c_library::{CountingAllocator, bind_to_core};
 pub use connection::Connection;
-pub use kernel::{DiskImage, DiskState, Hardware, Link, PowerLoss, Stalls, Trace};
+pub use kernel::{DiskImage, DiskState, Hardware, Link, PowerLoss, Stalls, Trace, Usage};
 pub use machine::{Machine, Process};
-pub use simulation::{elapsed, in_own_process, outside, simulate, trace, whereabouts};
+pub use simulation::{
+    elapsed, in_own_process, outside, simulate, trace, try_in_own_process, whereabouts,
+};

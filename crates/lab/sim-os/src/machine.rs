@@ -4,7 +4,7 @@ use crate::call::{CURRENT, Call, Caller};
 use crate::connection::Connection;
 use crate::kernel::{
     DiskImage, DiskState, Hardware, Link, MachineId, MachineState, PowerLoss, ProcessId, Stalls,
-    Wait, network,
+    Usage, Wait, network,
 };
 use std::net::Ipv4Addr;
 use std::sync::{Arc, Mutex};
@@ -116,6 +116,12 @@ impl Machine {
         Call::begin().network.set_link(self.0, to.0, link);
     }
 
+    /// What its processes have asked of it so far.
+    #[must_use]
+    pub fn usage(self) -> Usage {
+        self.with(|machine| machine.usage)
+    }
+
     /// Its established connections.
     #[must_use]
     pub fn connections(self) -> Vec<Connection> {
@@ -148,10 +154,15 @@ impl<T> Process<T> {
 
     /// Stops it as `SIGSTOP` does. Its machine still accepts connections and bytes for it.
     pub fn pause(&self) {
-        Call::begin().scheduler.pause(self.id);
+        Call::begin().scheduler.pause(self.id, None);
     }
 
-    /// Lets it continue after [`Process::pause`].
+    /// Stops only its threads with this name, of which Linux keeps 15 bytes.
+    pub fn pause_threads(&self, name: &str) {
+        Call::begin().scheduler.pause(self.id, Some(name.into()));
+    }
+
+    /// Lets it continue after a pause.
     pub fn resume(&self) {
         Call::begin().scheduler.resume(self.id);
     }

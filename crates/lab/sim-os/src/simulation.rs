@@ -41,6 +41,14 @@ pub fn simulate<T: Send>(seed: u64, main: impl FnOnce() -> T + Send) -> T {
 /// # Panics
 /// If that process fails.
 pub fn in_own_process(case: u64, body: impl FnOnce(u64)) -> String {
+    try_in_own_process(case, body).unwrap_or_else(|printed| panic!("{printed}"))
+}
+
+/// Like [`in_own_process`].
+///
+/// # Errors
+/// What the process has printed, if it has failed.
+pub fn try_in_own_process(case: u64, body: impl FnOnce(u64)) -> Result<String, String> {
     if let Ok(case) = env::var(CASE_VARIABLE) {
         body(case.parse().expect("a case is a number"));
         std::process::exit(0);
@@ -51,9 +59,11 @@ pub fn in_own_process(case: u64, body: impl FnOnce(u64)) -> String {
     command.env(CASE_VARIABLE, case.to_string());
     let Output { status, stdout, stderr } = command.output().expect("the test can start itself");
     let (stdout, stderr) = (String::from_utf8_lossy(&stdout), String::from_utf8_lossy(&stderr));
-    assert!(status.success(), "case {case} has failed ({status}):\n{stdout}\n{stderr}");
+    if !status.success() {
+        return Err(format!("{stderr}\ncase {case} has failed ({status}):\n{stdout}"));
+    }
     assert!(stdout.contains("running 1 test"), "{test} is not the name of a test");
-    stdout.into_owned()
+    Ok(stdout.into_owned())
 }
 
 /// Runs `work` on the real operating system, such as writing a log. It must not wait for simulated threads.

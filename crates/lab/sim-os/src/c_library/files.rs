@@ -88,6 +88,7 @@ pub(super) fn read_at_position(
 }
 
 fn sync(call: &mut Call, descriptor: c_int) -> Result<c_int> {
+    call.machine().usage.syncs += 1;
     if let DiskState::Working(latency) = await_disk(call)?
         && !latency.is_zero()
     {

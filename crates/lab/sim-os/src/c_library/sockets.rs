@@ -46,6 +46,7 @@ pub(super) fn send_all_that_fits(
         call.network.send(socket, bytes, now)
     })?;
     call.record(&bytes[..sent]);
+    call.machine().usage.sends += 1;
     Ok(sent)
 }
 

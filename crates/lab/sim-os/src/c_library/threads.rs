@@ -1,11 +1,11 @@
 //! Threads, futexes and sleep.
 
 use super::system::fill_randomly;
-use super::{buffer, if_simulated};
+use super::{buffer, if_simulated, text};
 use crate::call::{CURRENT, Call, Caller};
 use crate::kernel::{Result, Time, Turn, Wait};
 use libc::{cpu_set_t, pthread_attr_t, pthread_t, timespec};
-use std::ffi::{c_int, c_long, c_void};
+use std::ffi::{c_char, c_int, c_long, c_void};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
@@ -129,6 +129,13 @@ intercept! {
             call.wait(Wait::End(thread), None)?;
         }
         Ok(unsafe { libc::pthread_join(handle, result) })
+    }
+
+    fn pthread_setname_np(call, handle: pthread_t, name: *const c_char) -> c_int {
+        if let Some(thread) = call.scheduler.thread_with_handle(handle) {
+            call.scheduler.thread(thread).name = unsafe { text(name) }.to_vec();
+        }
+        Ok(unsafe { libc::pthread_setname_np(handle, name) })
     }
 
     fn sched_yield(call) -> c_int {

@@ -54,6 +54,7 @@ pub(crate) struct Thread {
     pub(crate) handle: Option<libc::pthread_t>,
     /// Whether its timer has ended its last wait.
     pub(crate) has_timed_out: bool,
+    pub(crate) name: Vec<u8>,
     wait: Option<Wait>,
     timer: Option<Time>,
 }
@@ -61,8 +62,20 @@ pub(crate) struct Thread {
 pub(crate) struct ProcessState {
     pub(crate) machine: MachineId,
     pub(crate) has_ended: bool,
-    /// While the process is paused: its threads that would run.
-    suspended: Option<Vec<ThreadId>>,
+    pause: Option<Pause>,
+}
+
+struct Pause {
+    /// The name of the threads that are paused, unless all are.
+    only: Option<Vec<u8>>,
+    /// Those that would run.
+    ready: Vec<ThreadId>,
+}
+
+impl Pause {
+    fn holds(&self, thread: &Thread) -> bool {
+        self.only.as_ref().is_none_or(|name| *name == thread.name)
+    }
 }
 
 #[derive(Default)]
@@ -78,7 +91,7 @@ pub(crate) struct Scheduler {
 
 impl Scheduler {
     pub(crate) fn add_process(&mut self, machine: MachineId) -> ProcessId {
-        self.processes.push(ProcessState { machine, has_ended: false, suspended: None });
+        self.processes.push(ProcessState { machine, has_ended: false, pause: None });
         ProcessId(self.processes.len() - 1)
     }
 
@@ -96,8 +109,15 @@ impl Scheduler {
         self.threads_started += 1;
         let id = ThreadId(self.threads_started);
         let turn = Arc::default();
-        let thread =
-            Thread { process, turn, handle: None, has_timed_out: false, wait: None, timer: None };
+        let thread = Thread {
+            process,
+            turn,
+            handle: None,
+            has_timed_out: false,
+            name: Vec::new(),
+            wait: None,
+            timer: None,
+        };
         self.threads.insert(id, thread);
         id
     }
@@ -117,8 +137,11 @@ impl Scheduler {
     }
 
     pub(crate) fn make_ready(&mut self, id: ThreadId) {
-        let process = self.thread(id).process;
-        self.processes[process.0].suspended.as_mut().unwrap_or(&mut self.ready).push(id);
+        let thread = &self.threads[&id];
+        match &mut self.processes[thread.process.0].pause {
+            Some(pause) if pause.holds(thread) => pause.ready.push(id),
+            _ => self.ready.push(id),
+        }
     }
 
     /// Lets the running thread wait. Without `wait` and `timer`, it never runs again.
@@ -189,20 +212,27 @@ impl Scheduler {
         index.map(|index| self.ready.swap_remove(index)).is_some()
     }
 
-    pub(crate) fn pause(&mut self, process: ProcessId) {
-        let threads = &self.threads;
-        let own = self.ready.extract_if(.., |id| threads[id].process == process);
-        self.processes[process.0].suspended.get_or_insert_default().extend(own);
+    /// Replaces an earlier pause.
+    pub(crate) fn pause(&mut self, process: ProcessId, only: Option<Vec<u8>>) {
+        self.resume(process);
+        let mut pause = Pause { only, ready: Vec::new() };
+        let is_held = |id: &mut ThreadId| {
+            let thread = &self.threads[id];
+            thread.process == process && pause.holds(thread)
+        };
+        pause.ready = self.ready.extract_if(.., is_held).collect();
+        self.processes[process.0].pause = Some(pause);
     }
 
     pub(crate) fn resume(&mut self, process: ProcessId) {
-        self.ready.extend(self.processes[process.0].suspended.take().unwrap_or_default());
+        let pause = self.processes[process.0].pause.take();
+        self.ready.extend(pause.into_iter().flat_map(|pause| pause.ready));
     }
 
     /// Forgets all threads of a process. The running thread must not be among them.
     pub(crate) fn kill(&mut self, process: ProcessId) {
-        self.pause(process);
-        self.processes[process.0].suspended = None;
+        self.pause(process, None);
+        self.processes[process.0].pause = None;
         self.processes[process.0].has_ended = true;
         let own = self.threads.iter().filter(|(_, thread)| thread.process == process);
         for id in own.map(|(id, _)| *id).collect::<Vec<_>>() {

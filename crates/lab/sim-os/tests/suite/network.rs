@@ -67,6 +67,20 @@ fn a_cut_link_delays_bytes_until_a_retransmission_after_its_repair() {
 }
 
 #[test]
+fn the_connections_of_a_link_share_its_rate() {
+    for_seeds(|server| {
+        echo(server);
+        let mut socket = TcpStream::connect(ADDRESS).unwrap();
+        let link = Link { bytes_per_second: Some(1000), ..Link::default() };
+        Machine::current().set_link(server, link);
+        let (mut other, begun) = (TcpStream::connect(ADDRESS).unwrap(), elapsed());
+        other.write_all(&[0; 5000]).unwrap();
+        assert_eq!(exchange(&mut socket), Ok(1));
+        assert_eq!((elapsed() - begun).as_secs(), 5);
+    });
+}
+
+#[test]
 fn a_killed_process_closes_its_connections_and_refuses_new_ones() {
     for_seeds(|server| {
         let process = echo(server);
