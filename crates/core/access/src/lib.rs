@@ -16,8 +16,7 @@
 //! defragmentation and leader transfers exist for each key space, so they are in [`Backend`].
 //!
 //! # Tests
-//! [`MemoryBackend`] is a key space without replication for the tests of protocols. The node's
-//! implementation is tested in `crates/core/node/tests/`.
+//! `tests/suite/` decides rights on one real node. The node's implementation is tested in `crates/core/node/tests/`.
 
 mod access;
 mod access_control;
@@ -51,7 +50,6 @@ mod lines;
 mod live;
 mod logins;
 mod members;
-mod memory;
 mod overview;
 mod peers;
 mod placement;
@@ -100,7 +98,6 @@ pub use key_spaces::{
 pub use limits::RIGHTS_CONFIRMED_FOR;
 pub use live::Live;
 pub use members::{HandOverRefusal, Member, MemberChange, MemberRefusal};
-pub use memory::MemoryBackend;
 pub use overview::{
     GroupContent, GroupRoute, KnownGroup, KnownMember, LackOfSpace, LocalGroup, LocalReplica,
     Overview,

@@ -1,7 +1,8 @@
 //! The pages of the console.
 
 use crate::Target;
-use crate::loopback::{backend, exchange};
+use crate::loopback::exchange;
+use synod_access::AccessControl;
 use synod_frontend::{Frontend, ShutdownSignal};
 use synod_service::Limits;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -36,10 +37,9 @@ pub(crate) const CONSOLE: Target = Target {
     is_slow: true,
 };
 
-async fn serve(listener: TcpListener) {
-    let backend = backend().await;
+async fn serve(listener: TcpListener, access: AccessControl) {
     let server = |closing| {
-        let mut frontend = Frontend::new(backend.into(), closing);
+        let mut frontend = Frontend::new(access, closing);
         frontend.extensions.insert(synod_console::SITE);
         synod_server::client_port::serve_with(
             listener.into(),

@@ -2,9 +2,10 @@
 
 use crate::Target;
 use crate::input::{exact_parts, joined};
-use crate::loopback::{backend, exchange};
+use crate::loopback::exchange;
 use bytes::Bytes;
 use prost::Message;
+use synod_access::AccessControl;
 use synod_api::etcdserverpb as pb;
 use synod_api::synod::transactions::v1 as transactions;
 use synod_etcd_server::gateway_paths;
@@ -44,7 +45,7 @@ pub(crate) const GATEWAY: Target = Target {
             ("watch", "{\"create_request\":{\"key\":\"YQ==\",\"filters\":[\"NOPUT\",1]}}\n{}"),
         ];
         let with_fields = bodies.map(|(path, body)| seed(path, body.as_bytes()));
-        let every_call = gateway_paths().map(|(path, _)| seed(&path, b"{}"));
+        let every_call = calls().map(|(path, _)| seed(&path, b"{}"));
         // Half of the mutations start from a body with fields.
         every_call.zip(with_fields.iter().cloned().cycle()).flat_map(<[_; 2]>::from).collect()
     },
@@ -90,29 +91,34 @@ pub(crate) const GRPC: Target = Target {
         ];
         let with_fields =
             messages.map(|(call, message)| seed(call, &joined(&[&message[..], b"9S"])));
-        let every_call = gateway_paths().map(|(_, path)| seed(&path, b""));
+        let every_call = calls().map(|(_, path)| seed(&path, b""));
         every_call.zip(with_fields.iter().cloned().cycle()).flat_map(<[_; 2]>::from).collect()
     },
     is_slow: true,
 };
 
+/// The gateway's and gRPC's path of each call, except those after which the node would dial an address from the input.
+fn calls() -> impl Iterator<Item = (String, String)> {
+    gateway_paths()
+        .filter(|(_, path)| !path.ends_with("/MemberAdd") && !path.ends_with("/MemberUpdate"))
+}
+
 /// Returns the gateway's and gRPC's path of the call that the input begins with, and the rest.
 fn call_of(input: &[u8]) -> Option<((String, String), &[u8])> {
     let (number, rest) = input.split_first()?;
-    let calls: Vec<_> = gateway_paths().collect();
+    let calls: Vec<_> = calls().collect();
     Some((calls[usize::from(*number) % calls.len()].clone(), rest))
 }
 
 /// Returns an input for the call of which one path ends in `name`.
 fn seed(name: &str, rest: &[u8]) -> Vec<u8> {
-    let number =
-        gateway_paths().position(|(json, grpc)| json.ends_with(name) || grpc.ends_with(name));
+    let number = calls().position(|(json, grpc)| json.ends_with(name) || grpc.ends_with(name));
     [&[u8::try_from(number.unwrap()).unwrap()], rest].concat()
 }
 
-async fn serve(listener: TcpListener) {
+async fn serve(listener: TcpListener, access: AccessControl) {
     let never = std::future::pending();
-    synod_server::client_port::serve(listener, backend().await, Limits::default(), never).await;
+    synod_server::client_port::serve(listener, access, Limits::default(), never).await;
 }
 
 async fn call(socket: TcpStream, path: &str, [message, timeout]: [Bytes; 2]) -> Option<bool> {

@@ -1,28 +1,23 @@
-//! Runs a server for one input, so that no input depends on an earlier one.
+//! Runs a node and a server for one input, so that no input depends on an earlier one.
 
 use std::time::Duration;
-use synod_access::{Administration, MemoryBackend};
+use synod_access::AccessControl;
+use synod_test_node::TestNode;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Builder;
 
 /// How long a client waits. Some requests, such as one for a held lock, rightly get no response.
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// An empty cluster in memory, of the newest version.
-pub(crate) async fn backend() -> MemoryBackend {
-    let backend = MemoryBackend::start();
-    backend.upgrade_cluster(&MemoryBackend::CONTEXT).await.unwrap();
-    backend
-}
-
 /// Connects `client` to `server`. Returns its result; `false` if it is still waiting.
 ///
 /// The server's tasks run on this thread. The runtime catches their panics, so the caller must
 /// notice these in its panic hook, as libFuzzer does.
 pub(crate) fn exchange(
-    server: impl AsyncFnOnce(TcpListener),
+    server: impl AsyncFnOnce(TcpListener, AccessControl),
     client: impl AsyncFnOnce(TcpStream) -> Option<bool>,
 ) -> bool {
+    let node = TestNode::start();
     Builder::new_current_thread().enable_all().build().unwrap().block_on(async {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let socket = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
@@ -31,7 +26,7 @@ pub(crate) fn exchange(
         socket.set_zero_linger().unwrap();
         tokio::select! {
             biased;
-            () = server(listener) => panic!("the input has stopped the server"),
+            () = server(listener, node.access_control()) => panic!("the input has stopped the server"),
             ended = tokio::time::timeout(RESPONSE_TIMEOUT, client(socket)) => ended == Ok(Some(true)),
         }
     })

@@ -2,9 +2,10 @@
 
 use crate::Target;
 use crate::input::{joined, parts, round_trip};
-use crate::loopback::{backend, exchange};
+use crate::loopback::exchange;
 use bytes::{Bytes, BytesMut};
-use synod_access::{AccessControl, MemoryBackend};
+use synod_access::AccessControl;
+use synod_test_node::TestNode;
 use synod_zookeeper_rules::wire::{
     Acl, AclAndStat, Auth, ChildrenAndStat, ConnectRequest, ConnectResponse, Create, DataAndStat,
     Event, Field, Malformed, MultiRequest, MultiResponse, Operation, Request, RequestHead,
@@ -39,9 +40,8 @@ pub(crate) const PORT: Target = Target {
         parts.extend((!parts.is_empty() && last.is_empty()).then(|| encode(&Request::Close)));
         let frames = parts.iter().map(|part| frame(|out| out.extend_from_slice(part)));
         let sent = frames.chain([last]).collect::<Vec<_>>().concat();
-        let server = async |listener: tokio::net::TcpListener| {
-            let access = AccessControl::from(backend().await);
-            let (context, never) = (MemoryBackend::CONTEXT, std::future::pending());
+        let server = async |listener: tokio::net::TcpListener, access: AccessControl| {
+            let (context, never) = (TestNode::CONTEXT, std::future::pending());
             let ports = Zookeeper::default().open_ports(vec![listener.into()]);
             ports.serve(access, context, synod_frontend::Metrics::default(), never).await.unwrap();
         };

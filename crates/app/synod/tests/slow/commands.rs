@@ -6,7 +6,7 @@ use clap::{Parser, Subcommand};
 use serde_json::{Value, json};
 use std::io::Write;
 use std::time::Duration;
-use synod_access::{Failure, HandOverRefusal, MemberRefusal, MemoryBackend, Refused, Unknown};
+use synod_access::{Failure, HandOverRefusal, MemberRefusal, Refused, Unknown};
 use synod_api::mvccpb::KeyValue;
 use synod_cli::Global;
 use synod_cli::connection::Cluster;
@@ -18,6 +18,7 @@ use synod_etcd_file::{Accounts, Lease, Moment, SnapshotWriter};
 use synod_server::client_port::serve;
 use synod_server::services::{SERVICES, declarations};
 use synod_service::Limits;
+use synod_test_node::TestNode;
 use tempfile::NamedTempFile;
 use tokio::net::TcpListener;
 
@@ -39,16 +40,19 @@ enum Command {
 
 /// A server of the etcd API on loopback, and its address.
 struct Shell {
-    backend: MemoryBackend,
+    backend: TestNode,
     endpoint: String,
 }
 
 impl Shell {
     async fn start() -> Self {
+        Self::serve(TestNode::start()).await
+    }
+
+    async fn serve(backend: TestNode) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let endpoint = listener.local_addr().unwrap().to_string();
-        let backend = MemoryBackend::start();
-        let serving = serve(listener, backend.clone(), Limits::default(), std::future::pending());
+        let serving = serve(listener, backend.handle(), Limits::default(), std::future::pending());
         tokio::spawn(serving);
         Self { backend, endpoint }
     }
@@ -162,22 +166,15 @@ async fn a_watch_ends_after_the_events_that_were_asked_for() {
 }
 
 #[tokio::test]
-async fn a_cluster_is_upgraded_once_every_member_is_ready() {
-    let shell = Shell::start().await;
-    for (supported, reason) in [(Some(1), "supports only version 1"), (None, "cannot be reached")] {
-        shell.backend.support_version(supported);
-        let (text, code) = shell.plain(&["cluster", "upgrade"]).await;
-        assert!(text.contains(&format!("member memory {reason}")) && code == 5, "{text}");
-        let status = shell.json(&["cluster", "status"]).await;
-        assert_eq!((&status["version"], &status["can_be_upgraded"]), (&1.into(), &false.into()));
-        assert_eq!(status["members"][0]["supported_version"], Value::from(supported));
-    }
-    shell.backend.support_version(Some(2));
+async fn a_cluster_whose_members_are_ready_is_upgraded() {
+    let shell = Shell::serve(TestNode::start_at_version(5)).await;
+    let id = shell.backend.store().0;
+    assert_eq!(shell.json(&["cluster", "status"]).await["can_be_upgraded"], true);
     let status = ["cluster", "status"];
-    assert_eq!(shell.plain(&status).await, said("5d0d\tmemory\t1\t2\tready\n", 0));
-    assert_eq!(shell.plain(&["cluster", "upgrade"]).await, said("2\n", 0));
-    assert_eq!(shell.plain(&["cluster", "upgrade"]).await, said("2\n", 0));
-    assert_eq!(shell.plain(&status).await, said("5d0d\tmemory\t2\t2\tdone\n", 0));
+    assert_eq!(shell.plain(&status).await, said(&format!("{id:x}\tn1\t5\t6\tready\n"), 0));
+    assert_eq!(shell.plain(&["cluster", "upgrade"]).await, said("6\n", 0));
+    assert_eq!(shell.plain(&["cluster", "upgrade"]).await, said("6\n", 0));
+    assert_eq!(shell.plain(&status).await, said(&format!("{id:x}\tn1\t6\t6\tdone\n"), 0));
 }
 
 /// Writes a snapshot of 250 keys, one of them large, and three more that are attached to a lease.
@@ -259,13 +256,14 @@ async fn an_import_that_ends_early_tells_what_was_written() {
 #[tokio::test]
 async fn status_and_members_are_shown() {
     let shell = Shell::start().await;
+    let id = format!("{:x}", shell.backend.store().0);
     let (status, code) = shell.plain(&["status"]).await;
-    assert!(status.starts_with(&format!("{}\tok\t5d0d\t3.7.", shell.endpoint)) && code == 0);
-    assert!(shell.plain(&["member", "list"]).await.0.starts_with("5d0d\tmemory\tvoter\t"));
-    assert_eq!(shell.json(&["status"]).await[0]["consensus"], "memory");
-    let leads = said("5d0d\tmemory\n", 0);
-    assert_eq!(shell.plain(&["member", "lead", "memory"]).await, leads);
-    assert_eq!(shell.plain(&["member", "lead", "5d0d"]).await, leads);
+    assert!(status.starts_with(&format!("{}\tok\t{id}\t3.7.", shell.endpoint)) && code == 0);
+    assert!(shell.plain(&["member", "list"]).await.0.starts_with(&format!("{id}\tn1\tvoter\t")));
+    assert_eq!(shell.json(&["status"]).await[0]["consensus"], "raft");
+    let leads = said(&format!("{id}\tn1\n"), 0);
+    assert_eq!(shell.plain(&["member", "lead", "n1"]).await, leads);
+    assert_eq!(shell.plain(&["member", "lead", &id]).await, leads);
     assert_eq!(shell.plain(&["member", "lead", "nobody"]).await.1, 5);
     shell.backend.fail_with(Some(Failure::Refused(Refused::NoLeader)));
     let (status, code) = shell.plain(&["status"]).await;

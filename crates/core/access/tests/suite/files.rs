@@ -3,16 +3,17 @@
 use std::sync::Arc;
 use synod_access::{
     Access, AccessControl, Alarm, AlarmChange, AlarmKind, Audit, AuditEvents, AuditResult,
-    AuditedRequest, Backend, Failure, LoginOptions, MemoryBackend, Refused,
+    AuditedRequest, Backend, Failure, LoginOptions, Refused,
 };
 use synod_auth::{
     Caller, Change, Denied, FileNeed, Grant, Need, Permission, ROOT, Resource, new_access_key_id,
 };
 use synod_mvcc::{Command, Put};
+use synod_test_node::TestNode;
 
 /// A cluster whose user `ann` has an access key, and may read and write `photos/ann/`.
 struct World {
-    backend: MemoryBackend,
+    backend: TestNode,
     control: AccessControl,
     audit: AuditEvents,
     id: String,
@@ -37,7 +38,7 @@ fn denied(reason: Denied) -> Failure {
 
 impl World {
     async fn new() -> Self {
-        let (backend, id) = (MemoryBackend::start(), new_access_key_id([1; 18]));
+        let (backend, id) = (TestNode::start(), new_access_key_id([1; 18]));
         let grant = Grant { resource: photos(), permission: Permission::ReadWrite };
         for change in [
             Change::AddUser { name: ROOT.into(), password: None },
@@ -52,7 +53,7 @@ impl World {
         }
         let secret = backend.accounts().read().secret_of(&id).unwrap().reveal().to_owned();
         let (log, audit) = Audit::channel();
-        let control = AccessControl::new(Arc::new(backend.clone()), LoginOptions::default(), log);
+        let control = AccessControl::new(Arc::new(backend.handle()), LoginOptions::default(), log);
         Self { backend, control, audit, id, secret }
     }
 
@@ -68,7 +69,7 @@ impl World {
 
     async fn admit(&self, id: &str, secret: &str) -> Result<Access, Failure> {
         let audited = AuditedRequest::new(None, "PutObject", "photos/a".into());
-        self.control.admit_key(MemoryBackend::CONTEXT, id, |own| own == secret, audited).await
+        self.control.admit_key(TestNode::CONTEXT, id, |own| own == secret, audited).await
     }
 
     async fn ann(&self) -> Access {
@@ -87,7 +88,7 @@ impl World {
 #[tokio::test]
 async fn a_key_has_the_rights_of_its_user() {
     let mut world = World::enabled().await;
-    let ann = world.ann().await.in_group(MemoryBackend::CONTEXT.group());
+    let ann = world.ann().await.in_group(TestNode::CONTEXT.group());
     assert_eq!(ann.user(), Some("ann"));
     assert!(ann.allows(&write("ann/a")[0]) && !ann.allows(&write("bob/a")[0]));
     assert_eq!(ann.require_all(&write("ann/a")).await, Ok(()));
@@ -176,7 +177,7 @@ async fn old_rights_allow_nothing() {
     let mut enabled = accounts.read().clone();
     enabled.carry_out(&Change::Enable).unwrap();
     let require = Command::RequireRights { version: enabled.settings().required };
-    world.backend.propose(&MemoryBackend::CONTEXT, &require).await.unwrap().result.unwrap();
+    world.backend.propose(&TestNode::CONTEXT, &require).await.unwrap().result.unwrap();
 
     let (needs, put) = (write("a"), put());
     let mut read = Box::pin(other.require_all(&needs));
@@ -191,7 +192,7 @@ async fn old_rights_allow_nothing() {
 async fn the_alarms_of_etcd_do_not_stop_files() {
     let world = World::new().await;
     let alarm = AlarmChange::Raise(Alarm { member: 1, kind: AlarmKind::NoSpace });
-    world.backend.change_alarm(&MemoryBackend::CONTEXT, alarm).await.unwrap();
+    world.backend.change_alarm(&TestNode::CONTEXT, alarm).await.unwrap();
     let ann = world.ann().await;
     assert_eq!(ann.propose(&put()).await.unwrap_err(), Failure::Refused(Refused::DiskFull));
     ann.propose_needing(&write("ann/a"), &put()).await.unwrap().result.unwrap();

@@ -200,20 +200,27 @@ async fn follow(node: &NodeHandle, copy: &AccountsCopy) -> Result<(), Unreadable
 mod tests {
     use super::*;
     use std::collections::BTreeSet;
-    use synod_access::{Backend, MemoryBackend};
-    use synod_consensus::StoreId;
+    use synod_consensus::{Ballot, Entry, EntryKind, Origin, StoreId};
     use synod_files_rules::FILES;
+    use synod_mvcc::KeySpace;
+    use synod_storage::MemoryEngine;
 
     /// After a restart, a node may host the group before it has applied the group's record again.
-    #[tokio::test]
-    async fn the_group_of_files_has_the_accounts_of_the_cluster_once_its_record_is_known() {
-        let backend = MemoryBackend::start();
-        let meta = || backend.reader(&MemoryBackend::CONTEXT).unwrap();
-        let realms = Realms::load(&meta()).unwrap();
-        let new = FILES.create(&meta(), 1, &BTreeSet::from([StoreId(1)]));
+    #[test]
+    fn the_group_of_files_has_the_accounts_of_the_cluster_once_its_record_is_known() {
+        let mut meta = KeySpace::open(Arc::new(MemoryEngine::new()), GroupId::META, 0).unwrap();
+        let realms = Realms::load(&meta.reader()).unwrap();
+        let new = FILES.create(&meta.reader(), 1, &BTreeSet::from([StoreId(1)]));
         let new = new.unwrap().unwrap().unwrap();
-        realms.of(new.group, &meta(), &[&FILES]).unwrap();
-        backend.propose(&MemoryBackend::CONTEXT, &new.change.command()).await.unwrap();
-        assert_eq!(realms.of(new.group, &meta(), &[&FILES]).unwrap().realm, Realm::Cluster);
+        realms.of(new.group, &meta.reader(), &[&FILES]).unwrap();
+        let entry = Entry {
+            index: meta.applied().next(),
+            ballot: Ballot::new(1, StoreId(1)),
+            origin: Origin::default(),
+            kind: EntryKind::Command,
+            payload: new.change.command().encode(),
+        };
+        meta.apply(&entry).unwrap();
+        assert_eq!(realms.of(new.group, &meta.reader(), &[&FILES]).unwrap().realm, Realm::Cluster);
     }
 }

@@ -1,4 +1,4 @@
-//! In-memory servers on loopback, one or several for the same key space.
+//! Servers on loopback, one or several for the same node.
 
 #![allow(dead_code, unreachable_pub, reason = "each test uses a part of it")]
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
@@ -7,10 +7,10 @@ use std::future::Future;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
-use synod_access::MemoryBackend;
 use synod_client::{Client, Options, Session, SessionOptions};
 use synod_server::client_port::serve;
 use synod_service::Limits;
+use synod_test_node::TestNode;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
@@ -46,11 +46,11 @@ pub struct Server {
 }
 
 impl Server {
-    pub async fn start(backend: &MemoryBackend) -> Self {
+    pub async fn start(backend: &TestNode) -> Self {
         Self::start_at(backend, SocketAddr::new(own_host(), 0)).await
     }
 
-    pub async fn start_at(backend: &MemoryBackend, address: SocketAddr) -> Self {
+    pub async fn start_at(backend: &TestNode, address: SocketAddr) -> Self {
         let listener = TcpListener::bind(address).await.unwrap();
         let address = listener.local_addr().unwrap();
         let (stop, stopped) = oneshot::channel::<()>();
@@ -59,7 +59,9 @@ impl Server {
             let _ = stopped.await;
         };
         let limits = Limits::default();
-        let serving = tokio::spawn(serve(listener, backend.clone(), limits, shutdown));
+        let node = backend.clone();
+        let serving =
+            tokio::spawn(async move { serve(listener, node.handle(), limits, shutdown).await });
         Self { address, stop, serving }
     }
 
@@ -78,14 +80,14 @@ impl Server {
 
 /// A key space with one door, and a client of it.
 pub struct TestCluster {
-    pub backend: MemoryBackend,
+    pub backend: TestNode,
     pub server: Server,
     pub client: Client,
 }
 
 impl TestCluster {
     pub async fn start() -> Self {
-        let backend = MemoryBackend::start();
+        let backend = TestNode::start();
         let server = Server::start(&backend).await;
         let client = client(&[&server]);
         Self { backend, server, client }

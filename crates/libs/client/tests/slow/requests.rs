@@ -5,11 +5,11 @@
 use crate::common;
 use crate::common::{Server, TestCluster, client, client_with, within_timeout};
 use std::time::Duration;
-use synod_access::MemoryBackend;
 use synod_access::{Failure, Refused, Unknown};
 use synod_client::{
     Answer, Client, Compare, Delete, Error, EventType, Get, Keys, Options, Put, Txn, Watch,
 };
+use synod_test_node::TestNode;
 
 #[tokio::test]
 async fn keys_are_written_read_and_deleted() {
@@ -56,7 +56,7 @@ async fn a_refusal_is_told_as_one() {
 /// Nobody listens there; the write goes to the other one, and nobody is told anything.
 #[tokio::test]
 async fn who_cannot_be_reached_is_passed_over() {
-    let backend = MemoryBackend::start();
+    let backend = TestNode::start();
     let server = Server::start(&backend).await;
     let addresses = [common::nobody().to_string(), server.address.to_string()];
     let client = Client::connect(addresses, Options::default()).unwrap();
@@ -112,7 +112,7 @@ async fn without_anybody_a_write_is_certainly_not_done() {
 
 #[tokio::test]
 async fn a_watch_goes_on_over_lost_members_and_tells_each_event_once() {
-    let backend = MemoryBackend::start();
+    let backend = TestNode::start();
     let mut servers = [Server::start(&backend).await, Server::start(&backend).await];
     let watching = client(&[&servers[0], &servers[1]]);
     let mut watcher = watching.watch(Watch::prefix("k/")).await.unwrap();

@@ -229,3 +229,17 @@ fn obstacle(member: &MemberVersion, newest: u32) -> Option<String> {
         )),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_older_or_absent_member_prevents_an_upgrade() {
+        let member = |supported| MemberVersion { id: 1, name: "n1".into(), supported };
+        assert_eq!(obstacle(&member(Some(6)), 6), None);
+        let text = obstacle(&member(Some(5)), 6).unwrap();
+        assert!(text.starts_with("member n1 supports only version 5"), "{text}");
+        assert!(obstacle(&member(None), 6).unwrap().starts_with("member n1 cannot be reached"));
+    }
+}

@@ -10,7 +10,7 @@
 //! - `--session N` (default 2,500): the number of requests in a session, which has two new servers.
 //! - `--lanes N` (default 8): the number of concurrent sessions. One that watches the past waits
 //!   for etcd.
-//! - `--subject URL`: a new, running cluster to test instead of the key space in memory. All
+//! - `--subject URL`: a new, running cluster to test instead of a node in this process. All
 //!   requests are then one session, which is not shrunk.
 //! - `--survey yes`: continues after a difference, and prints one line for each.
 
@@ -82,7 +82,7 @@ struct Progress {
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
     let flags = Rc::new(flags());
-    let subject = flags.subject.clone().map_or(Kind::Memory, Kind::Endpoint);
+    let subject = flags.subject.clone().map_or(Kind::InProcess, Kind::Endpoint);
     let oracle = Kind::Etcd(flags.etcd.clone().into());
     let setup = Setup { subject, oracle, survey: flags.survey };
     let progress = Rc::new(Progress {

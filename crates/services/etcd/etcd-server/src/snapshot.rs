@@ -144,11 +144,13 @@ fn response(blob: Blob) -> SnapshotResponse {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use synod_access::{Backend, MemoryBackend};
+    use synod_access::Backend;
+    use synod_test_node::TestNode;
 
     #[tokio::test]
     async fn without_a_temporary_directory_the_client_is_told_what_to_do() {
-        let reader = MemoryBackend::start().reader(&MemoryBackend::CONTEXT).unwrap();
+        let node = TestNode::start();
+        let reader = node.reader(&TestNode::CONTEXT).unwrap();
         let (blobs, _sent) = mpsc::channel(1);
         let directory = "/nonexistent".into();
         let accounts = Accounts::default();

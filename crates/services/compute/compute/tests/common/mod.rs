@@ -22,7 +22,7 @@ use synod_compute::wire::compute_server::ComputeServer;
 use synod_compute::wire::{Progress, SqlRequest, sql_reply};
 use synod_compute::{Engine, EngineConfig, NodeServices};
 use synod_consensus::StoreId;
-use synod_memory_cluster::MemoryCluster;
+use synod_test_node::TestNode;
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 use tonic::Status;
@@ -40,10 +40,12 @@ pub struct Cluster {
     pub directory: TempDir,
     /// Carries the nodes' connections, and whatever a test waits for.
     pub runtime: Runtime,
+    /// Keeps the records of all engines.
+    groups: TestNode,
 }
 
 impl Cluster {
-    /// `count` nodes, at most three, with two task threads each; the first leads.
+    /// `count` nodes, with two task threads each; the first leads.
     pub fn start(count: u64) -> Self {
         Self::start_with(count, |config| config)
     }
@@ -53,15 +55,16 @@ impl Cluster {
         let runtime = Runtime::new().unwrap();
         let network = Network::new(runtime.handle().clone());
         let directory = tempfile::tempdir().unwrap();
-        let mut cluster = Self { network, engines: vec![], nodes: vec![], directory, runtime };
-        let groups = cluster.runtime.block_on(async { MemoryCluster::start(&[]) });
+        let groups = TestNode::start();
+        let mut cluster =
+            Self { network, engines: vec![], nodes: vec![], directory, runtime, groups };
         for number in 1..=count {
             let node = cluster.network.add(StoreId(number));
             let mut config = EngineConfig::new(cluster.path(&format!("node{number}/compute")));
             config.task_threads = 2;
             // The tests are about stages on several nodes, and their files are small.
             config.single_task_bytes_max = 0;
-            let access_control = groups.members()[number as usize - 1].access_control();
+            let access_control = cluster.groups.access_control();
             let tables =
                 synod_table_server::Tables::new(&access_control, Arc::new(node.clone()), u64::MAX);
             let services =

@@ -18,8 +18,11 @@ async fn thousands_of_requests_are_answered_as_a_real_etcd_answers_them() {
     if !installed("etcd") {
         return;
     }
-    let setup =
-        Setup { subject: Kind::Memory, oracle: Kind::Etcd("/usr/bin/etcd".into()), survey: false };
+    let setup = Setup {
+        subject: Kind::InProcess,
+        oracle: Kind::Etcd("/usr/bin/etcd".into()),
+        survey: false,
+    };
     // At a time: watches of the past make one wait for etcd.
     let [first, second, third, fourth] = [0, 1, 2, 3].map(|seed| run(&setup, seed, STEPS));
     let (first, second, third, fourth) = tokio::join!(first, second, third, fourth);
@@ -39,7 +42,7 @@ async fn assert_same(setup: &Setup, seed: u64, session: Session) {
 
 #[tokio::test]
 async fn two_servers_that_are_the_same_do_not_differ() {
-    let setup = Setup { subject: Kind::Memory, oracle: Kind::Memory, survey: false };
+    let setup = Setup { subject: Kind::InProcess, oracle: Kind::InProcess, survey: false };
     let session = run(&setup, 1, TAMPERED_STEPS).await;
     assert_eq!(session.found, None);
     assert!(session.tally.is_empty(), "nothing needs an explanation: {:?}", session.tally);
@@ -48,7 +51,8 @@ async fn two_servers_that_are_the_same_do_not_differ() {
 #[tokio::test]
 async fn one_field_that_is_off_is_found() {
     for tamper in Tamper::ALL {
-        let setup = Setup { subject: Kind::Tampered(tamper), oracle: Kind::Memory, survey: false };
+        let setup =
+            Setup { subject: Kind::Tampered(tamper), oracle: Kind::InProcess, survey: false };
         let session = run(&setup, 1, TAMPERED_STEPS).await;
         assert!(session.found.is_some(), "{tamper:?} was not found");
     }
@@ -57,7 +61,7 @@ async fn one_field_that_is_off_is_found() {
 #[tokio::test]
 async fn a_session_that_ends_in_a_difference_is_made_short() {
     let setup =
-        Setup { subject: Kind::Tampered(Tamper::More), oracle: Kind::Memory, survey: false };
+        Setup { subject: Kind::Tampered(Tamper::More), oracle: Kind::InProcess, survey: false };
     let session = run(&setup, 1, TAMPERED_STEPS).await;
     let before = session.steps.len();
     let short = shrink(&setup, session.steps).await.expect("it happens again");

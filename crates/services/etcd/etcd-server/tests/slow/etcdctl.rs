@@ -40,19 +40,20 @@ async fn etcdctl_shows_the_member_and_its_status() {
     }
     let server = Server::start().await;
     let etcdctl = Etcdctl::new(&server.endpoint);
+    let id = format!("{:x}", server.backend.store().0);
     let task = tokio::task::spawn_blocking(move || {
         let members = etcdctl.output(&["member", "list"], "");
         assert_eq!(
             members.0,
-            "5d0d, started, memory, http://127.0.0.1:2380, http://127.0.0.1:2379, false\n"
+            format!("{id}, started, n1, http://127.0.0.1:2380, http://127.0.0.1:2379, false\n")
         );
         let (status, code) = etcdctl.output(&["endpoint", "status"], "");
         assert_eq!(code, Some(0));
         let fields: Vec<&str> = status.trim().split(", ").collect();
-        assert_eq!(fields[1..5], ["5d0d", "3.7.4", "1 B", "true"]);
+        assert_eq!([fields[1], fields[2], fields[4]], [&id, "3.7.4", "true"]);
         let (_, code) = etcdctl.output(&["endpoint", "hashkv"], "");
         assert_eq!(code, Some(0));
-        let (refusal, code) = etcdctl.output(&["member", "remove", "5d0d"], "");
+        let (refusal, code) = etcdctl.output(&["member", "remove", &id], "");
         assert!(refusal.contains("not enough started members") && code == Some(1));
     });
     task.await.unwrap();

@@ -5,12 +5,13 @@ use crate::common::http::get;
 use crate::common::server::Server;
 use pb::watch_request::RequestUnion;
 use std::time::{Duration, Instant};
-use synod_access::{Backend, Failure, MemoryBackend, Refused, Unknown};
+use synod_access::{Backend, Failure, Refused, Unknown};
 use synod_etcd_server::proto::etcdserverpb as pb;
 use synod_frontend::limits::DRAIN_TIMEOUT;
 use synod_service::Limits;
 use synod_service::errors::{OUTCOME_KEY, OUTCOME_REFUSED, OUTCOME_UNKNOWN};
 use synod_service::limits::LEADERLESS_GRACE;
+use synod_test_node::TestNode;
 use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -77,7 +78,7 @@ async fn each_failure_has_its_code_text_and_outcome() {
         assert_eq!((status.code(), status.message()), (code, text));
     }
     assert_eq!(
-        server.backend.reader(&MemoryBackend::CONTEXT).unwrap().revision().0,
+        server.backend.reader(&TestNode::CONTEXT).unwrap().revision().0,
         1,
         "nothing was written"
     );

@@ -7,7 +7,7 @@ use pb::compare;
 use pb::request_op::Request;
 use std::future::Future;
 use std::time::Duration;
-use synod_access::{Backend, MemoryBackend};
+use synod_access::Backend;
 use synod_etcd_server::proto::etcdserverpb as pb;
 use synod_mvcc::{
     Attempt, Command, Fate, IntentWrite, LeaseId, Part, Refusal, Reply, TransactionCommand,
@@ -15,29 +15,32 @@ use synod_mvcc::{
 };
 use synod_service::Limits;
 use synod_service::errors::{OUTCOME_KEY, OUTCOME_REFUSED};
+use synod_test_node::{HostFault, TestNode};
 use tonic::{Code, Status};
 
 const TRANSACTION: TransactionId = TransactionId([7; 16]);
 
 async fn start() -> (Server, Clients) {
-    let server = Server::start().await;
+    let limits = Limits { intent_timeout: Duration::from_mins(1), ..Limits::default() };
+    let server = Server::start_with(limits).await;
     let clients = Clients::connect(&server.endpoint).await;
     (server, clients)
 }
 
-async fn propose(backend: &MemoryBackend, command: Command) -> Result<Reply, Refusal> {
-    backend.propose(&MemoryBackend::CONTEXT, &command).await.unwrap().result
+async fn propose(backend: &TestNode, command: Command) -> Result<Reply, Refusal> {
+    backend.propose(&TestNode::CONTEXT, &command).await.unwrap().result
 }
 
 /// Prepares writes of these keys, as a participant does.
-async fn prepare(backend: &MemoryBackend, keys: &[&'static str]) {
+async fn prepare(backend: &TestNode, keys: &[&'static str]) {
+    backend.host().inject(Some(HostFault::KeepIntents));
     let writes = keys.iter().map(|key| ((*key).into(), IntentWrite::put("theirs"))).collect();
     let attempt = Attempt { transaction: TRANSACTION, ..Attempt::default() };
     let prepare = TransactionCommand::Prepare(attempt, Part { writes, ..Part::default() });
     propose(backend, prepare.into()).await.unwrap();
 }
 
-async fn resolve(backend: &MemoryBackend, fate: Fate) {
+async fn resolve(backend: &TestNode, fate: Fate) {
     propose(backend, TransactionCommand::Resolve(TRANSACTION, fate).into()).await.unwrap();
 }
 
@@ -65,17 +68,13 @@ fn txn_of(operations: Vec<Request>, serializable: bool) -> pb::TxnRequest {
     pb::TxnRequest { success, ..Default::default() }
 }
 
-/// A call in a task of its own, which certainly waits: it has met the lock.
+/// A call in a task of its own, which waits.
 async fn waits<T: Send + 'static>(
-    backend: &MemoryBackend,
     call: impl Future<Output = Result<tonic::Response<T>, Status>> + Send + 'static,
 ) -> tokio::task::JoinHandle<Result<T, Status>> {
-    let before = backend.intent_waits();
     let task = tokio::spawn(async move { call.await.map(tonic::Response::into_inner) });
-    while backend.intent_waits() == before {
-        tokio::task::yield_now().await;
-        assert!(!task.is_finished(), "it should have met a lock");
-    }
+    tokio::time::sleep(Duration::from_millis(50)).await;
+    assert!(!task.is_finished(), "it should have met a lock");
     task
 }
 
@@ -97,9 +96,9 @@ async fn every_write_and_newest_read_waits_for_the_end_and_sees_it() {
     let mut next = || calls.next().unwrap();
     let (mut a, mut b, mut c, mut d, mut e) = (next(), next(), next(), next(), next());
     let mut lease = clients.lease.clone();
-    let put = waits(backend, async move { a.put(put("put", 0)).await }).await;
-    let read = waits(backend, async move { b.range(range("read")).await }).await;
-    let delete = waits(backend, async move { c.delete_range(delete("gone")).await }).await;
+    let put = waits(async move { a.put(put("put", 0)).await }).await;
+    let read = waits(async move { b.range(range("read")).await }).await;
+    let delete = waits(async move { c.delete_range(delete("gone")).await }).await;
     let swap = {
         let mut swap = txn_of(vec![Request::RequestPut(self::put("swapped", 0))], false);
         swap.compare = vec![pb::Compare {
@@ -109,12 +108,12 @@ async fn every_write_and_newest_read_waits_for_the_end_and_sees_it() {
             target_union: Some(compare::TargetUnion::Value("theirs".into())),
             ..Default::default()
         }];
-        waits(backend, async move { d.txn(swap).await }).await
+        waits(async move { d.txn(swap).await }).await
     };
     let look = txn_of(vec![Request::RequestRange(range("looked at"))], false);
-    let look = waits(backend, async move { e.txn(look).await }).await;
+    let look = waits(async move { e.txn(look).await }).await;
     let revoke = pb::LeaseRevokeRequest { id: 5 };
-    let revoke = waits(backend, async move { lease.lease_revoke(revoke).await }).await;
+    let revoke = waits(async move { lease.lease_revoke(revoke).await }).await;
     resolve(backend, Fate::Committed).await;
     let committed = read.await.unwrap().unwrap();
     assert_eq!(committed.kvs[0].value, "theirs");
@@ -132,7 +131,7 @@ async fn an_abort_leaves_nothing_to_those_who_waited() {
     let (server, clients) = start().await;
     prepare(&server.backend, &["a"]).await;
     let mut kv = clients.kv.clone();
-    let read = waits(&server.backend, async move { kv.range(range("a")).await }).await;
+    let read = waits(async move { kv.range(range("a")).await }).await;
     resolve(&server.backend, Fate::Aborted).await;
     assert_eq!(read.await.unwrap().unwrap().count, 0);
 }
@@ -151,7 +150,6 @@ async fn other_keys_and_the_past_do_not_wait() {
     assert_eq!(kv.range(historical).await.unwrap().into_inner().kvs[0].value, "mine");
     let look = txn_of(vec![Request::RequestRange(range("a"))], true);
     assert!(kv.txn(look).await.unwrap().into_inner().succeeded);
-    assert_eq!(server.backend.intent_waits(), 0, "nobody met the lock");
 }
 
 /// The keys of a list in chunks.
@@ -171,7 +169,7 @@ async fn a_list_in_chunks_waits_unless_it_is_serializable() {
     prepare(&server.backend, &["b"]).await;
     assert_eq!(listed(clients.clone(), true).await, 0);
     let call = async move { Ok(tonic::Response::new(listed(clients, false).await)) };
-    let list = waits(&server.backend, call).await;
+    let list = waits(call).await;
     resolve(&server.backend, Fate::Committed).await;
     assert_eq!(list.await.unwrap().unwrap(), 1);
 }

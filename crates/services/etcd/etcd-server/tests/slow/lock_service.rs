@@ -85,12 +85,9 @@ async fn a_server_that_stops_sends_those_away_who_wait_and_takes_their_claims_ba
     let status = waits.await.unwrap().unwrap_err();
     assert_eq!(said(&status), (Code::Unavailable, "etcdserver: server stopped"));
     let queue = {
-        use synod_access::{Backend, MemoryBackend};
-        backend
-            .reader(&MemoryBackend::CONTEXT)
-            .unwrap()
-            .queue(&synod_mvcc::LockName::new(b"a"))
-            .unwrap()
+        use synod_access::Backend;
+        use synod_test_node::TestNode;
+        backend.reader(&TestNode::CONTEXT).unwrap().queue(&synod_mvcc::LockName::new(b"a")).unwrap()
     };
     let keys: Vec<_> = queue.claims.iter().map(|claim| claim.key.clone()).collect();
     assert_eq!(keys, ["a/1"], "who holds keeps its claim, who waited does not");

@@ -136,7 +136,7 @@ async fn a_port_for_pages_tells_nothing_of_what_is_kept() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let endpoint = format!("http://{}", listener.local_addr().unwrap());
     let (_closer, closing) = tokio::sync::watch::channel(false);
-    let frontend = Frontend::new(server.backend.clone().into(), closing.into());
+    let frontend = Frontend::new(server.backend.access_control(), closing.into());
     tokio::spawn(pages(frontend).serve(listener.into()));
     assert_eq!(get(&endpoint, "/health").await.status, 200);
     assert_eq!(get(&endpoint, "/metrics").await.status, 200);

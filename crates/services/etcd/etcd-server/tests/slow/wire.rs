@@ -5,10 +5,11 @@ use crate::common::server::Server;
 use crate::common::wire::{Answer, Wire, framed, put, whole};
 use bytes::Bytes;
 use h2::Reason;
-use synod_access::{Backend, MemoryBackend};
+use synod_access::Backend;
 use synod_etcd_server::proto::etcdserverpb as pb;
 use synod_mvcc::{Attempt, IntentWrite, Part, TransactionCommand};
 use synod_service::limits::{REQUEST_BYTES_MAX, REQUEST_OVERHEAD_BYTES};
+use synod_test_node::{HostFault, TestNode};
 
 async fn start() -> (Server, Wire) {
     let server = Server::start().await;
@@ -29,7 +30,7 @@ async fn a_message_may_come_in_any_pieces() {
     assert_eq!(outcome(&wire.ask("Put", &[], bytes).await), ("0", ""));
     assert_eq!(outcome(&wire.ask("Put", &[], halves).await), ("0", ""));
     assert_eq!(
-        server.backend.reader(&MemoryBackend::CONTEXT).unwrap().revision().0,
+        server.backend.reader(&TestNode::CONTEXT).unwrap().revision().0,
         3,
         "both are written"
     );
@@ -54,7 +55,7 @@ async fn what_is_no_message_is_refused_and_nothing_is_done() {
         assert_eq!(answer.text("grpc-status"), status, "{why}: {answer:?}");
     }
     assert_eq!(
-        server.backend.reader(&MemoryBackend::CONTEXT).unwrap().revision().0,
+        server.backend.reader(&TestNode::CONTEXT).unwrap().revision().0,
         1,
         "nothing is written"
     );
@@ -89,16 +90,21 @@ async fn both_ways_answer_alike() {
 
 /// A key that a transaction of somebody else holds for as long as the test runs.
 async fn hold(server: &Server, key: &'static str) {
+    server.backend.host().inject(Some(HostFault::KeepIntents));
     let part = Part { writes: vec![(key.into(), IntentWrite::put("x"))], ..Part::default() };
     let prepare = TransactionCommand::Prepare(Attempt::default(), part).into();
-    server.backend.propose(&MemoryBackend::CONTEXT, &prepare).await.unwrap().result.unwrap();
+    server.backend.propose(&TestNode::CONTEXT, &prepare).await.unwrap().result.unwrap();
 }
 
 async fn until_counted(server: &Server, code: &str) {
     let line = format!(
         r#"grpc_server_handled_total{{grpc_code="{code}",grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"}} 1"#
     );
-    while !get(&server.endpoint, "/metrics").await.body.contains(&line) {
+    until_metrics_have(server, &line).await;
+}
+
+async fn until_metrics_have(server: &Server, line: &str) {
+    while !get(&server.endpoint, "/metrics").await.body.contains(line) {
         tokio::task::yield_now().await;
     }
 }
@@ -110,12 +116,10 @@ async fn a_call_ends_with_its_deadline_or_when_its_client_gives_it_up() {
     let late = wire.ask("Put", &[("grpc-timeout", "5m")], [put("held")]).await;
     assert_eq!(outcome(&late), ("4", "context%20deadline%20exceeded"));
     until_counted(&server, "DeadlineExceeded").await;
-    let before = server.backend.intent_waits();
     let (answer, mut body) = wire.begin("Put", &[]).await;
     body.send_data(put("held"), true).unwrap();
-    while server.backend.intent_waits() == before {
-        tokio::task::yield_now().await;
-    }
+    let started = r#"grpc_server_started_total{grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"} 2"#;
+    until_metrics_have(&server, started).await;
     body.send_reset(Reason::CANCEL);
     assert!(answer.await.is_err());
     until_counted(&server, "Canceled").await;

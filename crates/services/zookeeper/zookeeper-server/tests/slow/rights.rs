@@ -2,8 +2,9 @@
 
 use crate::monitors::{ask, command};
 use crate::servers::{RUNTIME, Server};
-use synod_access::{AuditResult, MemoryBackend};
+use synod_access::AuditResult;
 use synod_auth::{Change, Grant, HashCost, Password, Permission, Resource};
+use synod_test_node::TestNode;
 use synod_testkit::zookeeper::{
     Client, anyone, check, children, create, delete, exists, get, path, set,
 };
@@ -26,7 +27,7 @@ fn keys() -> Resource {
 
 impl Server {
     fn change(&self, change: Change) {
-        let node = self.access_control.as_node(MemoryBackend::CONTEXT);
+        let node = self.access_control.as_node(TestNode::CONTEXT);
         RUNTIME.block_on(node.change_accounts(change)).unwrap();
     }
 

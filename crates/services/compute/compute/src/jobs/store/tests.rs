@@ -1,12 +1,12 @@
-use synod_access::{AccessControl, MemoryBackend};
 use synod_mvcc::Revision;
+use synod_test_node::TestNode;
 use tonic::Code;
 
 use super::*;
 use crate::wire::{Job, SqlRequest};
 
-fn store() -> Store {
-    Store { meta: AccessControl::from(MemoryBackend::start()).as_node(MemoryBackend::CONTEXT) }
+fn store(node: &TestNode) -> Store {
+    Store { meta: node.access_control().as_node(TestNode::CONTEXT) }
 }
 
 async fn create(store: &Store, id: &str, text: &str) -> Result<(), Status> {
@@ -22,7 +22,8 @@ async fn end(store: &Store, id: &str) {
 
 #[tokio::test]
 async fn a_request_is_kept_until_the_end_and_a_retry_does_not_bring_it_back() {
-    let store = store();
+    let node = TestNode::start();
+    let store = store(&node);
     create(&store, "a", "first").await.unwrap();
     store.apply("a", &Event::Cancel { by: String::new() }).await.unwrap();
     assert_eq!(store.request("a").unwrap().unwrap().sql.unwrap().text, "first");
@@ -34,7 +35,8 @@ async fn a_request_is_kept_until_the_end_and_a_retry_does_not_bring_it_back() {
 
 #[tokio::test]
 async fn a_job_outlasts_a_change_of_its_user_but_is_not_that_of_a_namesake() {
-    let store = store();
+    let node = TestNode::start();
+    let store = store(&node);
     let write_user = || PutIfUnchanged::default().and_put(user_key("ann"), Bytes::new());
     let request = Submission { map_reduce: None, sql: Some(SqlRequest::default()) };
     let job = Job { id: "a".into(), user: "ann".into(), ..Job::default() };
@@ -52,7 +54,8 @@ async fn a_job_outlasts_a_change_of_its_user_but_is_not_that_of_a_namesake() {
 
 #[tokio::test]
 async fn too_many_and_too_large_requests_are_refused() {
-    let store = store();
+    let node = TestNode::start();
+    let store = store(&node);
     let large = "x".repeat(super::super::limits::REQUEST_BYTES_MAX);
     assert_eq!(create(&store, "large", &large).await.unwrap_err().code(), Code::InvalidArgument);
     for number in 0..JOBS_MAX {
@@ -66,7 +69,8 @@ async fn too_many_and_too_large_requests_are_refused() {
 
 #[tokio::test]
 async fn a_sweep_frees_old_records_and_the_history_of_requests() {
-    let store = store();
+    let node = TestNode::start();
+    let store = store(&node);
     for id in ["ended", "running"] {
         create(&store, id, "").await.unwrap();
     }

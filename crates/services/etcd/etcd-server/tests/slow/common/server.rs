@@ -1,4 +1,4 @@
-//! A server of the etcd API on loopback, over a key space in memory.
+//! A server of the etcd API on loopback, over one real node.
 
 use bytes::Bytes;
 use futures::{StreamExt, future, stream};
@@ -7,11 +7,12 @@ use http_body_util::StreamBody;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::task::{Context, Poll};
-use synod_access::{AccessControl, Audit, AuditEvents, LoginOptions, MemoryBackend};
+use synod_access::{AccessControl, Audit, AuditEvents, LoginOptions};
 use synod_auth::HashCost;
 use synod_frontend::{Frontend, ShutdownSignal};
 use synod_server::client_port::serve_with;
 use synod_service::Limits;
+use synod_test_node::TestNode;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
@@ -48,7 +49,7 @@ impl tower::Service<Request<Body>> for Jobs {
 }
 
 pub struct Server {
-    pub backend: MemoryBackend,
+    pub backend: TestNode,
     pub endpoint: String,
     /// What the audit log gets.
     pub events: AuditEvents,
@@ -71,19 +72,23 @@ impl Server {
     pub async fn start_for(limits: Limits, logins: LoginOptions) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let endpoint = format!("http://{}", listener.local_addr().unwrap());
-        let backend = MemoryBackend::start();
+        let backend = TestNode::start();
         let (stop, stopped) = oneshot::channel::<()>();
         let shutdown = async {
             // Dropping the sender stops the server as well.
             let _ = stopped.await;
         };
         let (audit, events) = Audit::channel();
-        let access_control = AccessControl::new(Arc::new(backend.clone()), logins, audit);
+        let access_control = AccessControl::new(Arc::new(backend.handle()), logins, audit);
         let add_jobs = |routes: Routes| routes.add_service(Jobs);
+        let node = backend.clone();
         let server = move |closing| {
             serve_with(listener.into(), Frontend::new(access_control, closing), limits, add_jobs)
         };
-        let serving = tokio::spawn(ShutdownSignal::run(shutdown, server));
+        let serving = tokio::spawn(async move {
+            ShutdownSignal::run(shutdown, server).await;
+            drop(node);
+        });
         Self { backend, endpoint, events, stop, serving }
     }
 

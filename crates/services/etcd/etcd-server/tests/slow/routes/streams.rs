@@ -7,10 +7,11 @@ use super::{
 use bytes::Bytes;
 use prost::Message;
 use std::collections::BTreeSet;
-use synod_access::{Backend, MemoryBackend};
+use synod_access::Backend;
 use synod_auth::{Caller, Change, Password};
 use synod_etcd_server::proto::etcdserverpb as pb;
 use synod_mvcc::LockName;
+use synod_test_node::TestNode;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tokio_stream::wrappers::UnboundedReceiverStream;
@@ -82,8 +83,8 @@ async fn ends_with_denial(path: &str, mut responses: Streaming<Bytes>) -> bool {
     }
 }
 
-fn claims(backend: &MemoryBackend) -> usize {
-    let reader = backend.reader(&MemoryBackend::CONTEXT).unwrap();
+fn claims(backend: &TestNode) -> usize {
+    let reader = backend.reader(&TestNode::CONTEXT).unwrap();
     reader.queue(&LockName::new(b"k")).unwrap().claims.len()
 }
 
@@ -128,7 +129,7 @@ async fn everything_ends_after(change: Change) {
     }
     let waits =
         WAITS.map(|route| (route.0, tokio::spawn(open(endpoint.clone(), route, token.clone()))));
-    let mut changed = backend.revision_changed(&MemoryBackend::CONTEXT).unwrap();
+    let mut changed = backend.revision_changed(&TestNode::CONTEXT).unwrap();
     while claims(&backend) < 1 + WAITS.len() {
         timeout(time_limit(true), changed.changed()).await.unwrap().unwrap();
     }

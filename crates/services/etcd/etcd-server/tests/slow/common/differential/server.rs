@@ -19,8 +19,8 @@ const STREAM_WINDOW_BYTES: u32 = 32 << 20;
 
 #[derive(Clone, Debug)]
 pub enum Kind {
-    /// Synod's face over a key space in memory.
-    Memory,
+    /// A node of Synod in this process.
+    InProcess,
     /// The same, and something is done to its answers.
     Tampered(Tamper),
     /// A program that understands etcd's command line.
@@ -39,8 +39,8 @@ pub struct Running {
 impl Kind {
     pub async fn start(&self) -> Running {
         match self {
-            Self::Memory => Running::memory(None).await,
-            Self::Tampered(tamper) => Running::memory(Some(*tamper)).await,
+            Self::InProcess => Running::in_process(None).await,
+            Self::Tampered(tamper) => Running::in_process(Some(*tamper)).await,
             Self::Etcd(program) => {
                 let oracle = Oracle::start_program(program);
                 let endpoint = oracle.endpoint.clone();
@@ -54,7 +54,7 @@ impl Kind {
 }
 
 impl Running {
-    async fn memory(tamper: Option<Tamper>) -> Self {
+    async fn in_process(tamper: Option<Tamper>) -> Self {
         let server = Server::start().await;
         let endpoint = server.endpoint.clone();
         Self { endpoint, tamper, server: Some(server), _oracle: None }
