@@ -55,6 +55,14 @@ pub struct NodeParts {
     pub(crate) kafka_addresses: Vec<Address>,
 }
 
+impl NodeParts {
+    /// The node below the services.
+    #[must_use]
+    pub fn node(&self) -> &NodeHandle {
+        &self.node
+    }
+}
+
 /// All services.
 pub static SERVICES: &[ServiceEntry] = &[
     ServiceEntry { declaration: &FILES, start: start_files },

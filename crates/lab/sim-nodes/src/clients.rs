@@ -17,7 +17,7 @@ macro_rules! call {
 }
 
 pub(crate) mod dynamodb;
-mod http;
+pub(crate) mod http;
 pub(crate) mod kafka;
 pub(crate) mod s3;
 pub(crate) mod zookeeper;
@@ -142,7 +142,7 @@ impl Client {
     }
 }
 
-fn connect(nodes: &[Rc<Node>], port: u16) -> synod_client::Client {
+pub(crate) fn connect(nodes: &[Rc<Node>], port: u16) -> synod_client::Client {
     let options = synod_client::Options { timeout: TIMEOUT, ..Default::default() };
     let endpoints = nodes.iter().map(|node| node.address(port));
     synod_client::Client::connect(endpoints, options).expect("the addresses are valid")

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use synod_cli::exit::Exit;
 use synod_server::StartFlags;
 use synod_server::exit::Failed;
-use synod_server::services::SERVICES;
+use synod_server::services::{SERVICES, ServiceEntry};
 use synod_sim_os::{Hardware, Machine, Process};
 use tokio::sync::oneshot;
 use tracing::info;
@@ -47,6 +47,8 @@ pub(crate) struct Node {
     pub(crate) machine: Machine,
     /// Beside those of its name, its directory and its ports.
     pub(crate) flags: RefCell<Vec<String>>,
+    /// The kinds of ports that it does not open.
+    pub(crate) closed_ports: Cell<&'static [&'static str]>,
     running: RefCell<Option<Running>>,
     /// How many faults and procedures keep the operator from starting it.
     holds: Cell<u32>,
@@ -72,6 +74,7 @@ impl Node {
             name: name.to_owned(),
             machine: Machine::new(name, hardware),
             flags: RefCell::new(flags),
+            closed_ports: Cell::new(&[]),
             running: RefCell::default(),
             holds: Cell::new(0),
             excuses: RefCell::default(),
@@ -87,6 +90,10 @@ impl Node {
     }
 
     pub(crate) fn start(&self) {
+        self.start_with(SERVICES.to_vec());
+    }
+
+    pub(crate) fn start_with(&self, services: Vec<ServiceEntry>) {
         assert!(!self.is_running(), "{} is started twice", self.name);
         self.excuses.borrow_mut().retain(|(_, excuse)| Rc::strong_count(excuse) > 1);
         let mut words = vec![
@@ -95,13 +102,14 @@ impl Node {
             format!("--name={}", self.name),
             format!("--data-dir={DATA_DIRECTORY}"),
         ];
-        words.extend(PORTS.map(|(kind, port)| format!("--listen-{kind}-urls={}", self.url(port))));
+        let ports = PORTS.into_iter().filter(|(kind, _)| !self.closed_ports.get().contains(kind));
+        words.extend(ports.map(|(kind, port)| format!("--listen-{kind}-urls={}", self.url(port))));
         words.extend(self.flags.borrow().iter().cloned());
         let flags = Start::try_parse_from(words).unwrap_or_else(|error| panic!("{error}")).flags;
         let (stop, stopped) = oneshot::channel();
         info!("starting {}", self.name);
         let process =
-            self.machine.spawn(move || synod_server::run_embedded(flags, SERVICES, stopped));
+            self.machine.spawn(move || synod_server::run_embedded(flags, &services, stopped));
         self.running.replace(Some(Running { process, stop: Some(stop) }));
     }
 

@@ -2,14 +2,16 @@
 //!
 //! A seed draws a [`Plan`]: a cluster, some workloads, and episodes of faults and procedures. [`run`] starts the nodes as
 //! `synod start` does, talks to them over their real protocols, and checks the promises. [`search`] gives each seed a process.
+//! With [`scripted`], a test decides the steps instead.
 //!
 //! # Invariants
 //! - A plan and a build determine a run. Printing the log changes nothing.
-//! - The checks use only what clients and operators can see.
+//! - The checks of the search use only what clients and operators can see.
 //! - A broken promise is a panic, as is a failed assertion of a node. Any panic ends the process.
 //!
 //! # Tests
-//! `checks/` has wrong histories that each check must refuse. `tests/suite/` runs pinned seeds, each twice.
+//! `checks/` has wrong histories that each check must refuse. `tests/` has pinned seeds, the scripted tests of all servers, and the
+//! costs of requests.
 
 #![cfg(all(target_os = "linux", target_env = "gnu"))]
 
@@ -31,6 +33,7 @@ mod payload;
 mod plan;
 mod procedures;
 mod run;
+pub mod scripted;
 pub mod search;
 mod session;
 mod workloads;

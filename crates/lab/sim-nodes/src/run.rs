@@ -49,11 +49,20 @@ impl fmt::Display for Summary {
 /// Carries out a plan, and prints its log up to `level`. A process can do that once. It ends with exit code 1 if a promise is broken.
 #[must_use]
 pub fn run(plan: &Plan, level: LevelFilter) -> Summary {
+    simulate_tasks(plan.seed, level, async || carry_out(plan).await)
+}
+
+/// Runs the clients' tasks on one simulated thread.
+pub(crate) fn simulate_tasks<T: Send>(
+    seed: u64,
+    level: LevelFilter,
+    main: impl AsyncFnOnce() -> T + Send,
+) -> T {
     log::set_up(level);
-    simulate(plan.seed, || {
+    simulate(seed, || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let runtime = runtime.expect("the simulated system has descriptors");
-        LocalSet::new().block_on(&runtime, carry_out(plan))
+        LocalSet::new().block_on(&runtime, main())
     })
 }
 

@@ -25,11 +25,26 @@ impl Connections {
     }
 }
 
-async fn connect(address: &str) -> Attempt<Connection> {
+pub(crate) async fn connect(address: &str) -> Attempt<Connection> {
     let socket = timeout(TIMEOUT, TcpStream::connect(address)).await??;
     let (sender, connection) = handshake(TokioIo::new(socket)).await.map_err(Failure::unknown)?;
     tokio::spawn(connection);
     Ok(sender)
+}
+
+pub(crate) async fn exchange(
+    connection: &mut Connection,
+    address: &str,
+    request: Request<Bytes>,
+) -> Attempt<Response<Bytes>> {
+    let mut request = request.map(Full::new);
+    request.headers_mut().insert(HOST, HeaderValue::from_str(address).expect("it is ASCII"));
+    let exchange = async {
+        connection.ready().await?;
+        let (head, body) = connection.send_request(request).await?.into_parts();
+        Ok::<_, hyper::Error>(Response::from_parts(head, body.collect().await?.to_bytes()))
+    };
+    timeout(TIMEOUT, exchange).await?.map_err(Failure::unknown)
 }
 
 impl Client {
@@ -44,14 +59,7 @@ impl Client {
             Some(idle) => idle,
             None => connect(&address).await.map_err(|error| Failure::NotDone(error.to_string()))?,
         };
-        let mut request = request.map(Full::new);
-        request.headers_mut().insert(HOST, HeaderValue::from_str(&address).expect("it is ASCII"));
-        let exchange = async {
-            connection.ready().await?;
-            let (head, body) = connection.send_request(request).await?.into_parts();
-            Ok::<_, hyper::Error>(Response::from_parts(head, body.collect().await?.to_bytes()))
-        };
-        let response = timeout(TIMEOUT, exchange).await?.map_err(Failure::unknown)?;
+        let response = exchange(&mut connection, &address, request).await?;
         self.http.0.borrow_mut().insert(port, connection);
         Ok(response)
     }

@@ -1,9 +1,20 @@
-//! More pinned seeds, and a loss that the checks must notice.
+//! The scripted tests of all servers, more pinned seeds, and a loss that the checks must notice.
 
 #![cfg(all(target_os = "linux", target_env = "gnu"))]
+#![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
+mod backups;
+mod commit_ids;
 #[path = "../common/mod.rs"]
 mod common;
+mod dynamodb;
+mod feeds;
+mod files;
+mod kafka;
+mod leaders;
+mod rights;
+mod sagas;
+mod tables;
 
 use common::search;
 

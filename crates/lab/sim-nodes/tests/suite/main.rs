@@ -1,9 +1,11 @@
-//! Pinned seeds.
+//! A pinned seed, and the costs of requests.
 
 #![cfg(all(target_os = "linux", target_env = "gnu"))]
+#![allow(clippy::unwrap_used, reason = "in a test an error is a failure")]
 
 #[path = "../common/mod.rs"]
 mod common;
+mod request_costs;
 
 use common::search;
 

@@ -1,6 +1,6 @@
 //! The coordinator of consumer groups.
 
-use crate::fixture::{Fixture, SECOND, TOPIC};
+use super::{Fixture, SECOND, TOPIC, WITH_SUBSTITUTE};
 use synod_kafka_rules::groups;
 use synod_kafka_wire::ErrorCode;
 use synod_kafka_wire::heartbeat::{HeartbeatRequest, HeartbeatResponse};
@@ -10,6 +10,7 @@ use synod_kafka_wire::offset_commit::{
     OffsetCommitResponse,
 };
 use synod_kafka_wire::sync_group::{SyncGroupRequest, SyncGroupResponse};
+use synod_sim_nodes::scripted::Nodes;
 use tokio::time::sleep;
 
 const GROUP: &str = "billing";
@@ -82,60 +83,67 @@ impl Consumer {
     }
 }
 
-fn stored_offset(test: &Fixture) -> Option<i64> {
-    let committed = groups::offset(&test.service_state(), GROUP, test.topic.id, 0).unwrap()?;
+async fn stored_offset(test: &Fixture) -> Option<i64> {
+    let committed =
+        groups::offset(&test.service_state().await, GROUP, test.topic.id, 0).unwrap()?;
     Some(committed.offset)
 }
 
-#[tokio::test(start_paused = true)]
-async fn a_consumer_keeps_its_generation_with_a_new_coordinator_until_it_falls_silent() {
-    let test = Fixture::start().await;
-    let consumer = Consumer::join(&test, 0).await;
-    assert_eq!(consumer.commit(&test, 0, 5).await, ErrorCode::NONE);
+#[test]
+fn a_consumer_keeps_its_generation_with_a_new_coordinator_until_it_falls_silent() {
+    Nodes::DEFAULT.run(async |cluster| {
+        let test = Fixture::start(cluster).await;
+        let consumer = Consumer::join(&test, 0).await;
+        assert_eq!(consumer.commit(&test, 0, 5).await, ErrorCode::NONE);
 
-    test.cluster.elect(test.service, 1);
-    sleep(SECOND).await;
-    assert_eq!(consumer.commit(&test, 0, 6).await, ErrorCode::NOT_COORDINATOR);
-    assert_eq!(stored_offset(&test), Some(5));
-    assert_eq!(consumer.commit(&test, 1, 7).await, ErrorCode::NONE);
-    assert_eq!(stored_offset(&test), Some(7));
-
-    sleep((SESSION_SECONDS + 1) * SECOND).await;
-    assert_eq!(consumer.heartbeat(&test, 1).await, ErrorCode::UNKNOWN_MEMBER_ID);
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_paused_former_coordinator_expels_no_consumer() {
-    let test = Fixture::start().await;
-    let consumer = Consumer::join(&test, 0).await;
-
-    // Member 0 gets no heartbeats, and ends the session.
-    test.cluster.pause(0);
-    for _ in 0..2 * SESSION_SECONDS {
-        assert_eq!(consumer.heartbeat(&test, 1).await, ErrorCode::NONE);
+        test.cluster.elect(test.service, 1).await;
         sleep(SECOND).await;
-    }
-    test.resume_without_effect();
+        assert_eq!(consumer.commit(&test, 0, 6).await, ErrorCode::NOT_COORDINATOR);
+        assert_eq!(stored_offset(&test).await, Some(5));
+        assert_eq!(consumer.commit(&test, 1, 7).await, ErrorCode::NONE);
+        assert_eq!(stored_offset(&test).await, Some(7));
 
-    // This one knows only what is stored.
-    test.cluster.elect(test.service, 2);
-    assert_eq!(consumer.heartbeat(&test, 2).await, ErrorCode::NONE);
+        sleep((SESSION_SECONDS + 1) * SECOND).await;
+        assert_eq!(consumer.heartbeat(&test, 1).await, ErrorCode::UNKNOWN_MEMBER_ID);
+    });
 }
 
-#[tokio::test(start_paused = true)]
-async fn a_paused_former_coordinator_expires_no_offset_that_is_in_use() {
-    let test = Fixture::start().await;
-    assert_eq!(Consumer::OUTSIDE.commit(&test, 0, 5).await, ErrorCode::NONE);
-    test.pass_a_day().await;
+#[test]
+fn a_stalled_former_coordinator_expels_no_consumer() {
+    Nodes::DEFAULT.run(async |cluster| {
+        let test = Fixture::start(cluster).await;
+        let consumer = Consumer::join(&test, 0).await;
 
-    // Only member 0 finds the offset a week old.
-    test.cluster.pause(0);
-    for _ in 0..8 {
-        assert_eq!(Consumer::OUTSIDE.commit(&test, 1, 6).await, ErrorCode::NONE);
+        // Member 0 gets no heartbeats, and ends the session.
+        test.cluster.stall().await;
+        for _ in 0..2 * SESSION_SECONDS {
+            assert_eq!(consumer.heartbeat(&test, 1).await, ErrorCode::NONE);
+            sleep(SECOND).await;
+        }
+        test.cluster.resume_without_effect(test.service).await;
+
+        // This one knows only what is stored.
+        test.cluster.elect(test.service, 2).await;
+        assert_eq!(consumer.heartbeat(&test, 2).await, ErrorCode::NONE);
+    });
+}
+
+#[test]
+fn a_stalled_former_coordinator_expires_no_offset_that_is_in_use() {
+    Nodes::DEFAULT.run(async |cluster| {
+        let test = Fixture::start(cluster).await;
+        assert_eq!(Consumer::OUTSIDE.commit(&test, 0, 5).await, ErrorCode::NONE);
         test.pass_a_day().await;
-    }
-    test.resume_without_effect();
-    assert_eq!(stored_offset(&test), Some(6));
+
+        // Only member 0 finds the offset a week old.
+        test.cluster.stall().await;
+        for _ in 0..8 {
+            assert_eq!(Consumer::OUTSIDE.commit(&test, 1, 6).await, ErrorCode::NONE);
+            test.pass_a_day().await;
+        }
+        test.cluster.resume_without_effect(test.service).await;
+        assert_eq!(stored_offset(&test).await, Some(6));
+    });
 }
 
 async fn check_that_offsets_expire(test: &Fixture, coordinator: usize) {
@@ -143,27 +151,33 @@ async fn check_that_offsets_expire(test: &Fixture, coordinator: usize) {
     // The first sweep only notes that the group is empty.
     test.pass_a_day().await;
     test.pass_a_day().await;
-    assert_eq!(stored_offset(test), Some(5));
+    assert_eq!(stored_offset(test).await, Some(5));
     test.pass_a_year().await;
-    assert_eq!(stored_offset(test), None);
+    assert_eq!(stored_offset(test).await, None);
 }
 
-#[tokio::test(start_paused = true)]
-async fn unused_offsets_expire() {
-    check_that_offsets_expire(&Fixture::start().await, 0).await;
+#[test]
+fn unused_offsets_expire() {
+    Nodes::DEFAULT.run(async |cluster| {
+        check_that_offsets_expire(&Fixture::start(cluster).await, 0).await;
+    });
 }
 
-#[tokio::test(start_paused = true)]
-async fn a_substitute_stores_offsets_and_expires_them() {
-    check_that_offsets_expire(&Fixture::with_substitute().await, 1).await;
+#[test]
+fn a_substitute_stores_offsets_and_expires_them() {
+    WITH_SUBSTITUTE.run(async |cluster| {
+        check_that_offsets_expire(&Fixture::start(cluster).await, 1).await;
+    });
 }
 
-#[tokio::test(start_paused = true)]
-async fn the_offsets_of_a_group_with_a_member_stay() {
-    let test = Fixture::start().await;
-    let consumer = Consumer::join(&test, 0).await;
-    assert_eq!(consumer.commit(&test, 0, 5).await, ErrorCode::NONE);
-    test.pass_a_year().await;
-    test.pass_a_year().await;
-    assert_eq!(stored_offset(&test), Some(5));
+#[test]
+fn the_offsets_of_a_group_with_a_member_stay() {
+    Nodes::DEFAULT.run(async |cluster| {
+        let test = Fixture::start(cluster).await;
+        let consumer = Consumer::join(&test, 0).await;
+        assert_eq!(consumer.commit(&test, 0, 5).await, ErrorCode::NONE);
+        test.pass_a_year().await;
+        test.pass_a_year().await;
+        assert_eq!(stored_offset(&test).await, Some(5));
+    });
 }

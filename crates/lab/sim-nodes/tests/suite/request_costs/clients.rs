@@ -1,11 +1,10 @@
-//! Clients that allocate little, so that the counts are mostly those of the servers. They panic unless a request succeeds.
+//! Clients that send each request in one write. They panic unless a request succeeds.
 
-use crate::servers::{BUCKET, TOPIC};
+use super::{BUCKET, TOPIC};
 use bytes::Bytes;
 use h2::client::SendRequest;
 use prost::Message;
 use std::io::Write;
-use std::net::SocketAddr;
 use synod_api::etcdserverpb::{PutRequest, RangeRequest, RangeResponse};
 use synod_frontend::grpc::framed;
 use synod_kafka_wire::produce::{
@@ -21,7 +20,7 @@ const VALUE: &[u8] = &[b'v'; 256];
 /// A flag and a length precede each message of gRPC.
 const GRPC_PREFIX_BYTES: usize = 5;
 
-async fn connect(address: SocketAddr) -> TcpStream {
+async fn connect(address: String) -> TcpStream {
     let socket = TcpStream::connect(address).await.unwrap();
     socket.set_nodelay(true).unwrap();
     socket
@@ -34,7 +33,7 @@ fn key(number: usize) -> String {
 pub(crate) struct EtcdClient(SendRequest<Bytes>);
 
 impl EtcdClient {
-    pub(crate) async fn connect(address: SocketAddr) -> Self {
+    pub(crate) async fn connect(address: String) -> Self {
         let (sender, connection) = h2::client::handshake(connect(address).await).await.unwrap();
         tokio::spawn(connection);
         Self(sender)
@@ -76,7 +75,7 @@ pub(crate) struct KafkaClient {
 }
 
 impl KafkaClient {
-    pub(crate) async fn connect(address: SocketAddr) -> Self {
+    pub(crate) async fn connect(address: String) -> Self {
         let mut batch = BatchBuilder::default();
         batch.push(&Record { value: Some(VALUE.into()), ..Record::default() });
         let records = Some(batch.finish(Codec::None, Sequence::NONE));
@@ -114,7 +113,7 @@ pub(crate) struct HttpClient {
 }
 
 impl HttpClient {
-    pub(crate) async fn connect(address: SocketAddr) -> Self {
+    pub(crate) async fn connect(address: String) -> Self {
         let socket = BufReader::new(connect(address).await);
         Self { socket, request: Vec::new(), head: String::new(), body: Vec::new() }
     }
