@@ -12,7 +12,7 @@
 //! | findings | [`Finding`], and the building blocks in [`diagnosis`] |
 //! | a quota on data in several groups | [`quota::RecentSizes`], and [`growth`] for the warning before it is reached |
 //!
-//! Nodes implement the traits below these. So does `synod-memory-cluster`, on which a service runs without processes, in virtual time.
+//! Only the node implements the traits below these.
 //!
 //! # Invariants
 //! - A call reaches the cluster only through the [`Call`] that admitted it, with the rights of its user.
@@ -20,7 +20,7 @@
 //! - A command that a [`Leader`] proposes to its group takes effect only in its term.
 //!
 //! # Tests
-//! `synod-memory-cluster` tests the tasks of leaders. The tests of `synod-etcd-server` cover calls and errors.
+//! `tests/slow/leaders.rs` of `synod-sim-nodes` tests the tasks of leaders. The tests of `synod-etcd-server` cover calls and errors.
 
 mod base;
 mod call;

@@ -1,7 +1,6 @@
 //! Writes the point of `synod backup create`, in a running member or from the data of a stopped one.
 
 use crate::files::{FileSource, save_single};
-use crate::host::RealHost;
 use crate::limits::{KEY_SPACE_CHUNKS_MAX, SURVEYED_CHUNKS_MAX};
 use crate::point::{FilesState, Saver, Secrets, States, missing_master_keys};
 use crate::records::Records;
@@ -205,7 +204,7 @@ pub fn back_up_stopped(
     encryption: Encryption,
 ) -> Result<(), BackupError> {
     let (_keep_running, never_stopped) = watch::channel(());
-    let waiter = Waiter::new(Arc::new(RealHost), never_stopped);
+    let waiter = Waiter::new(never_stopped);
     let backup = DirectoryBackup { link, key: encryption.key(Some(meta))?, waiter };
     let only = states.origin.settings.as_ref();
     let scope = scope_of(&states.source, only, &[FILES.name]);

@@ -29,7 +29,7 @@
 //! - No request returns the recovery key or the store's secret.
 //!
 //! # Tests
-//! `tests/backups_in_memory.rs` runs scheduled backups in virtual time, with a [`Host`] whose store is in memory. `synod-backup` tests
+//! `tests/slow/backups.rs` of `synod-sim-nodes` changes and stalls runners, and lets points expire. `synod-backup` tests
 //! the format and the pruning. `tests/backups/` of the system tests runs real clusters and stores.
 
 mod calls;
@@ -38,7 +38,6 @@ mod directory;
 mod files;
 mod fork;
 mod history;
-mod host;
 mod limits;
 mod maintainer;
 mod member;
@@ -53,10 +52,10 @@ mod running;
 mod schedule_calls;
 mod supervisor;
 mod waiter;
+mod worker;
 
 pub use directory::{Encryption, back_up_stopped};
 pub use files::inventory_of_files;
-pub use host::Host;
 pub use point::{
     ACCESS_KEYS_SECRET, FILES_KEYS_SECRET, FilesState, GroupState, KeysState, ServiceState, States,
 };
@@ -64,7 +63,6 @@ pub use records::{RECOVERY_KEY, store_address};
 pub use requests::Error;
 pub use running::add_calls;
 
-use host::RealHost;
 use std::sync::Arc;
 use synod_access::{Access, AccessControl, Context, HistoryReader};
 use synod_consensus::GroupId;
@@ -76,25 +74,14 @@ pub struct ScheduledBackups {
     /// The node's own access to group 0.
     meta: Access,
     files: Files,
-    host: Arc<dyn Host>,
 }
 
 impl ScheduledBackups {
     /// Call [`ScheduledBackups::run`], and keep the result as long as the node runs: compactions ask it.
     #[must_use]
     pub fn new(access_control: &AccessControl, files: Files) -> Arc<Self> {
-        Self::with_host(access_control, files, Arc::new(RealHost))
-    }
-
-    /// Like [`ScheduledBackups::new`], with other threads and stores than those of a node.
-    #[must_use]
-    pub fn with_host(
-        access_control: &AccessControl,
-        files: Files,
-        host: Arc<dyn Host>,
-    ) -> Arc<Self> {
         let meta = access_control.as_node(Context::new(GroupId::META));
-        let backups = Arc::new(Self { meta, files, host });
+        let backups = Arc::new(Self { meta, files });
         let reader: Arc<dyn HistoryReader> = backups.clone();
         backups.meta.environment().history_reader.install(Arc::downgrade(&reader));
         backups

@@ -9,13 +9,13 @@
 //! So each maintenance begins with [`Member::confirm_still_the_runner`]. One that is under way when its runner is replaced deletes
 //! only what had expired when it began, and nothing that a later point needs: see [`synod_backup::repository`].
 
-use crate::host::Worker;
 use crate::limits::{
     MAINTENANCE_INTERVAL_MS_MAX, MAINTENANCE_RETRY_DELAY_MS, MAINTENANCES_PER_RETENTION,
 };
 use crate::member::Member;
 use crate::records::{Records, retention_of};
 use crate::waiter::unavailable;
+use crate::worker::Worker;
 use synod_api::synod::backup::v1::BackupSchedule;
 use synod_backup::BackupError;
 use synod_backup::repository::{Chain, Maintained, Retention, Store};
@@ -66,7 +66,7 @@ impl<'a> Maintainer<'a> {
             let _ = store.ensure_retention(cluster, retention_of(&schedule));
             maintenance.run(retention, verified_ms..now_ms, schedule.verify_every_ms)
         };
-        let worker = Worker::spawn(&*self.member.backups.host, "synod-prune", run);
+        let worker = Worker::spawn("synod-prune", run);
         self.running = Some(worker.map_err(unavailable)?);
         self.began_ms = now_ms;
         Ok(())

@@ -4,7 +4,6 @@ use crate::ScheduledBackups;
 use crate::limits::SUPERVISION_INTERVAL;
 use crate::records::{Records, Tenure};
 use crate::waiter::{Waiter, replaced, unavailable};
-use std::sync::Arc;
 use synod_api::synod::backup::v1::BackupProgress;
 use synod_backup::BackupError;
 use synod_backup::repository::Store;
@@ -26,7 +25,7 @@ impl Member {
         supervisor: watch::Receiver<()>,
     ) -> Self {
         assert_eq!(tenure.member, backups.member_id(), "a member runs only its own terms");
-        let waiter = Waiter::new(Arc::clone(&backups.host), supervisor);
+        let waiter = Waiter::new(supervisor);
         Self { backups, tenure, waiter }
     }
 

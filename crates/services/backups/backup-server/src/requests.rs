@@ -1,11 +1,11 @@
 //! What operators ask for. The caller has checked their rights.
 
 use crate::ScheduledBackups;
-use crate::host::{Worker, block_on};
 use crate::limits::{
     DURATION_MS_MAX, EVERY_MS_MIN, POINTS_MAX, REHEARSAL_CHARACTERS_MAX, SCHEDULE_BYTES_MAX,
 };
 use crate::records::{Records, retention_of, store_address};
+use crate::worker::Worker;
 use prost::Message;
 use synod_access::{Decision, Failure, FirstState};
 use synod_api::synod::backup::v1::{
@@ -100,9 +100,7 @@ impl ScheduledBackups {
         address: BackupStore,
         cluster: u64,
     ) -> Result<StoredRetention, Error> {
-        let backups = self.clone();
-        let find =
-            move || backups.host.open_store(store_address(&address))?.find_retention(cluster);
+        let find = move || Store::at(store_address(&address))?.find_retention(cluster);
         Ok(match self.use_store(find).await? {
             FoundRetention::Known(found) => StoredRetention {
                 every_ms: found.every_ms,
@@ -221,10 +219,9 @@ impl ScheduledBackups {
         let backups = self.clone();
         let runtime = Handle::current();
         let try_it = move || {
-            let store = backups.host.open_store(store_address(&address))?;
+            let store = Store::at(store_address(&address))?;
             Chain::check_key(&store, &key, backups.cluster_id())?;
-            let is_here =
-                |object: &str| block_on(&*backups.host, &runtime, backups.stores(&address, object));
+            let is_here = |object: &str| runtime.block_on(backups.stores(&address, object));
             if needs_probe && store.probe(is_here)? {
                 return Ok(None);
             }
@@ -255,7 +252,7 @@ impl ScheduledBackups {
         &self,
         requests: impl FnOnce() -> Result<T, BackupError> + Send + 'static,
     ) -> Result<T, Error> {
-        let worker = Worker::spawn(&*self.host, "synod-backup", requests)
+        let worker = Worker::spawn("synod-backup", requests)
             .map_err(|error| Failure::Fatal(error.to_string()))?;
         match worker.join().await.map_err(|panic| Failure::Fatal(panic.to_owned()))? {
             Ok(result) => Ok(result),

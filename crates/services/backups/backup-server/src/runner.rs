@@ -2,7 +2,6 @@
 
 use crate::ScheduledBackups;
 use crate::fork::Sighting;
-use crate::host::{Worker, lower_priority};
 use crate::limits::{
     BEHIND_TO_HAND_OVER, FAILURES_TO_HAND_OVER, INCOMPLETE_AFTER, RETRY_DELAY_MS,
     RETRY_DELAY_MS_MAX,
@@ -13,9 +12,9 @@ use crate::outcome::Outcome;
 use crate::point::{Attempt, Written};
 use crate::records::{Records, Tenure, retention_of, store_address};
 use crate::waiter::replaced;
+use crate::worker::{Worker, lower_priority};
 use std::convert::Infallible;
 use std::io;
-use std::sync::Arc;
 use synod_access::BackupRecord;
 use synod_backup::BackupError;
 use synod_backup::repository::{Chain, PointName, Store, StoredRetention};
@@ -34,9 +33,8 @@ impl RunnerThread {
     /// Group 0 has recorded `tenure` for this member.
     pub(crate) fn start(backups: ScheduledBackups, tenure: Tenure) -> io::Result<Self> {
         let (keep_running, supervisor) = watch::channel(());
-        let host = Arc::clone(&backups.host);
         let member = Member::new(backups, tenure, supervisor);
-        let worker = Worker::spawn(&*host, "synod-backup", move || {
+        let worker = Worker::spawn("synod-backup", move || {
             lower_priority();
             info!(term = tenure.term, "this member makes the scheduled backups");
             let Err(reason) = Runner::new(&member).run();
@@ -67,7 +65,7 @@ impl Target {
     ) -> Result<Self, BackupError> {
         let address = records.schedule.store.as_ref().ok_or_else(replaced)?;
         let key = records.key.as_ref().ok_or_else(replaced)?;
-        let store = member.backups.host.open_store(store_address(address))?;
+        let store = Store::at(store_address(address))?;
         let cluster = member.backups.cluster_id();
         if records.progress.yields_to_copy {
             return Err(store.contested(cluster));

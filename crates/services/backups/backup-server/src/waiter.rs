@@ -1,9 +1,7 @@
 //! How the thread that writes a point waits for the node.
 
-use crate::host::{Host, block_on};
 use bytes::Bytes;
 use std::fmt::Display;
-use std::sync::Arc;
 use std::time::Duration;
 use synod_access::StateChunks;
 use synod_backup::BackupError;
@@ -13,7 +11,6 @@ use tokio::time::timeout;
 
 /// Its calls block, and fail once the thread should stop.
 pub(crate) struct Waiter {
-    host: Arc<dyn Host>,
     runtime: Handle,
     /// The owner of the thread drops the sender to stop it.
     keep_running: watch::Receiver<()>,
@@ -33,13 +30,13 @@ pub(crate) fn replaced() -> BackupError {
 
 impl Waiter {
     /// Call it on the node's runtime.
-    pub(crate) fn new(host: Arc<dyn Host>, keep_running: watch::Receiver<()>) -> Self {
-        Self { host, runtime: Handle::current(), keep_running, piece_timeout: None }
+    pub(crate) fn new(keep_running: watch::Receiver<()>) -> Self {
+        Self { runtime: Handle::current(), keep_running, piece_timeout: None }
     }
 
     /// Waits for work of the node's runtime.
     pub(crate) fn wait<T>(&self, work: impl Future<Output = T>) -> Result<T, BackupError> {
-        block_on(&*self.host, &self.runtime, self.unless_stopped(work))
+        self.runtime.block_on(self.unless_stopped(work))
     }
 
     /// Like [`Waiter::wait`], for work whose error ends the attempt.
@@ -51,8 +48,6 @@ impl Waiter {
     }
 
     /// Waits for the next piece of a pinned state. The pieces end early if the thread is stopped.
-    ///
-    /// It bypasses the [`Host`]: a plain thread reads a local state, and virtual time must stand still meanwhile.
     pub(crate) fn next_piece(&self, pieces: &mut StateChunks) -> Option<Result<Bytes, String>> {
         let next = async {
             match self.piece_timeout {
@@ -60,7 +55,7 @@ impl Waiter {
                 None => Ok(pieces.recv().await),
             }
         };
-        match self.runtime.block_on(self.unless_stopped(next)).ok()? {
+        match self.wait(next).ok()? {
             Ok(piece) => Some(piece?.map_err(|failure| failure.to_string())),
             Err(_elapsed) => Some(Err("its replica sends nothing any more".to_owned())),
         }

@@ -14,7 +14,7 @@
 //!
 //! # Tests
 //! `routes/transactions.rs` of `synod-etcd-server` has the rights, and the toy service of the binary is a participant.
-//! `tests/ids_in_memory.rs` has the expiry of ids. `tests/transactions/` commits while nodes are killed.
+//! `tests/slow/commit_ids.rs` of `synod-sim-nodes` has the expiry of ids. `tests/transactions/` commits while nodes are killed.
 
 mod calls;
 mod commit;

@@ -39,7 +39,7 @@ use std::{fs, io};
 use synod_access::FindingKind;
 use synod_chunk_store::INDEX_CACHE_BYTES;
 use synod_memory::Budget;
-use synod_storage::{RealDisk, SimDisk};
+use synod_storage::RealDisk;
 use tokio::sync::{oneshot, watch};
 
 /// The directory in the data directory that has the list, and an index for each disk.
@@ -56,8 +56,6 @@ const DISK_REFUSED: FindingKind = FindingKind::new("files-disk-refused");
 pub(crate) struct Disks {
     /// The absolute path of `chunks`.
     built_in: PathBuf,
-    /// Whether the chunks are in memory, so that no file belongs to them.
-    is_simulated: bool,
     memory: Budget,
     list: watch::Sender<DiskList>,
     /// Held while the list is changed and written.
@@ -77,18 +75,16 @@ pub(crate) struct Disks {
 }
 
 impl Disks {
-    /// Reads the list. Opens the chunks in the data directory, or those on `simulated`, which may take seconds.
+    /// Reads the list. Opens the chunks in the data directory, which may take seconds.
     pub(crate) fn start(
         options: &FilesOptions,
         memory: Budget,
-        simulated: Option<SimDisk>,
         store: &Store,
     ) -> Result<Self, String> {
         let built_in = std::path::absolute(&options.directory).unwrap_or_default();
         let disks = Self {
             list: watch::Sender::new(DiskList::only(&built_in)),
             built_in,
-            is_simulated: simulated.is_some(),
             memory,
             saving: Mutex::default(),
             changing: tokio::sync::Mutex::default(),
@@ -98,13 +94,8 @@ impl Disks {
             retry: watch::Sender::new(()),
             retiring: Mutex::default(),
         };
-        let medium = match simulated {
-            Some(disk) => Some(Medium::Simulated(disk)),
-            None => {
-                disks.load(&options.disks, store)?;
-                disks.is_built_in_plain().then(|| Medium::Directory(disks.built_in.clone()))
-            }
-        };
+        disks.load(&options.disks, store)?;
+        let medium = disks.is_built_in_plain().then(|| Medium::Directory(disks.built_in.clone()));
         disks.publish(store);
         store.set_awaits_disks(!disks.unknown_among(&options.disks).is_empty());
         if let Some(medium) = medium {
@@ -153,7 +144,7 @@ impl Disks {
 
     /// A checkpoint serves one start: a run that ends without a new one is followed by a walk.
     pub(crate) fn take_checkpoint(&self) -> Option<Bytes> {
-        let file = (!self.is_simulated).then(|| self.directory().join(CHECKPOINT))?;
+        let file = self.directory().join(CHECKPOINT);
         let checkpoint = fs::read(&file).ok()?;
         fs::remove_file(file).ok()?;
         Some(checkpoint.into())
@@ -161,7 +152,7 @@ impl Disks {
 
     /// It only saves work, so it is not synced, and a failure does not matter.
     pub(crate) fn write_checkpoint(&self, checkpoint: &[u8]) {
-        if !self.is_simulated && RealDisk::open(self.directory()).is_ok() {
+        if RealDisk::open(self.directory()).is_ok() {
             let _ = directory::private_file(&self.directory().join(CHECKPOINT))
                 .and_then(|mut file| file.write_all(checkpoint));
         }

@@ -18,7 +18,7 @@
 //! - No protocol's codes or texts are here.
 //!
 //! # Tests
-//! `tests/files_in_memory.rs` runs gateways, stores, repair and the leader's tasks on simulated disks, in virtual time. `tests/slow/` runs
+//! `tests/slow/files.rs` of `synod-sim-nodes` changes and stalls leaders, and lets objects expire. `tests/slow/` runs
 //! the service on real nodes in one process. `tests/files/` kills nodes under real clients, and the simulator runs the procedures.
 
 mod buckets;

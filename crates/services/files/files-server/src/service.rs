@@ -19,7 +19,6 @@ use synod_access::{AccessControl, Context, Live, Peers};
 use synod_consensus::GroupId;
 use synod_pacer::Pacer;
 use synod_service::{Leader, while_leading};
-use synod_storage::SimDisk;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -94,29 +93,6 @@ impl FilesService {
         peers: Arc<dyn Peers>,
         options: FilesOptions,
     ) -> Result<Self, String> {
-        Self::start_on(None, access_control, peers, options).await
-    }
-
-    /// Like [`FilesService::start`], but the store is on `disk` instead of in [`FilesOptions::directory`], and a task writes it
-    /// instead of a thread. So the service can run in tokio's virtual time.
-    ///
-    /// # Errors
-    /// The store cannot be opened.
-    pub async fn start_simulated(
-        access_control: AccessControl,
-        peers: Arc<dyn Peers>,
-        options: FilesOptions,
-        disk: SimDisk,
-    ) -> Result<Self, String> {
-        Self::start_on(Some(disk), access_control, peers, options).await
-    }
-
-    async fn start_on(
-        simulated: Option<SimDisk>,
-        access_control: AccessControl,
-        peers: Arc<dyn Peers>,
-        options: FilesOptions,
-    ) -> Result<Self, String> {
         let failure = Failure::new(None);
         let environment = access_control.as_node(Context::new(GroupId::META)).environment().clone();
         let store = Arc::new(Store::new(&options, Arc::clone(&environment.services_reserve_bytes)));
@@ -125,7 +101,7 @@ impl FilesService {
             let store = Arc::clone(&store);
             let memory = environment.memory.budget;
             move || {
-                let disks = Disks::start(&options, memory, simulated, &store)?;
+                let disks = Disks::start(&options, memory, &store)?;
                 let checkpoint = disks.take_checkpoint().and_then(repair::Checkpoint::decode);
                 Ok::<_, String>((disks, checkpoint))
             }

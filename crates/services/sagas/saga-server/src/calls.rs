@@ -7,7 +7,6 @@ mod transport;
 
 pub(crate) use connect::Connector;
 pub(crate) use transport::HttpTransport;
-pub use transport::{Exchange, Transport};
 
 use crate::AllowList;
 use bytes::Bytes;
@@ -40,7 +39,7 @@ impl Prepared {
         Self { request: allowed.check(&call.url).and_then(build), timeout }
     }
 
-    pub(crate) async fn send(self, transport: &dyn Transport) -> Outcome {
+    pub(crate) async fn send(self, transport: &HttpTransport) -> Outcome {
         let request = match self.request {
             Ok(request) => request,
             Err(reason) => return Outcome::Unknown(reason),

@@ -14,8 +14,8 @@
 //! - No response, log line or metric has a token or one of a transaction's headers.
 //!
 //! # Tests
-//! Parsers are tested beside their code. `tests/sagas_in_memory.rs` changes and pauses leaders, and lets transactions expire, with a
-//! [`Transport`] that needs no socket. `sagas.rs` in the suite of the binary runs real nodes, and `tests/sagas/` runs dtm's
+//! Parsers are tested beside their code. `tests/slow/sagas.rs` of `synod-sim-nodes` changes and stalls leaders, and lets
+//! transactions expire. `sagas.rs` in the suite of the binary runs real nodes, and `tests/sagas/` runs dtm's
 //! clients, compares with dtm's server, and kills processes.
 
 mod allow_list;
@@ -32,7 +32,6 @@ mod sagas;
 mod token;
 
 pub use allow_list::{AllowList, AllowedUrl};
-pub use calls::{Exchange, Transport};
 pub use dtm::{before, parses};
 pub use error::Error;
 pub use sagas::{Health, Sagas, SagasOptions};

@@ -1,6 +1,6 @@
 //! What protocols can do with transactions, each call with the rights of its caller.
 
-use crate::calls::{Connector, HttpTransport, Transport};
+use crate::calls::{Connector, HttpTransport};
 use crate::commit::{Change, until_available};
 use crate::dtm::RequestCounters;
 use crate::follow::{Ends, follow};
@@ -53,7 +53,7 @@ pub struct Sagas(pub(crate) Arc<Shared>);
 pub(crate) struct Shared {
     pub(crate) options: SagasOptions,
     pub(crate) group: GroupFinder,
-    pub(crate) transport: Arc<dyn Transport>,
+    pub(crate) transport: HttpTransport,
     pub(crate) ends: Ends,
     pub(crate) counters: Counters,
     pub(crate) requests: RequestCounters,
@@ -81,20 +81,10 @@ impl Sagas {
     pub fn new(access_control: &AccessControl, options: SagasOptions) -> Self {
         let connector =
             Connector { tls: Arc::clone(&options.tls), descriptors: options.descriptors };
-        Self::with_transport(access_control, options, Arc::new(HttpTransport::new(connector)))
-    }
-
-    /// Like [`Sagas::new`], but it calls services through `transport`. So the options for TLS and descriptors have no effect.
-    #[must_use]
-    pub fn with_transport(
-        access_control: &AccessControl,
-        options: SagasOptions,
-        transport: Arc<dyn Transport>,
-    ) -> Self {
         Self(Arc::new(Shared {
             options,
             group: GroupFinder::new(access_control, &SAGAS),
-            transport,
+            transport: HttpTransport::new(connector),
             ends: Ends::new(),
             counters: Counters::default(),
             requests: RequestCounters::default(),

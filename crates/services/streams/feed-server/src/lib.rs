@@ -19,7 +19,7 @@
 //! - A stream that has ended never continues.
 //!
 //! # Tests
-//! `tests/feeds_in_memory.rs` changes and pauses leaders, and lets held history expire.
+//! `tests/slow/feeds.rs` of `synod-sim-nodes` changes and stalls leaders, and lets held history expire.
 //! `tests/transactions/test_feeds.py` and `test_orders.py`, and `tests/tables/test_streams.py`, run real nodes and clients.
 
 mod changes;

@@ -2,40 +2,11 @@
 
 use crate::frames::invalid;
 use crate::{
-    Call, Streams, admin, describe_producers, fetch, find_coordinator, groups, list_offsets,
-    metadata, produce, refusals, transactions,
+    Call, admin, describe_producers, fetch, find_coordinator, groups, list_offsets, metadata,
+    produce, refusals, transactions,
 };
 use std::io;
-use synod_access::Access;
-use synod_kafka_wire::{Request, RequestHeader, Response};
-
-impl Streams {
-    /// Responds to a request that has come over no connection, as in a test. It checks the rights of `user`, but has no limits, no
-    /// metrics and no audit log.
-    ///
-    /// # Errors
-    /// Streams are not available, or the request needs a connection: `Produce`, `ApiVersions` and those of SASL.
-    pub async fn respond(
-        &self,
-        user: &Access,
-        version: i16,
-        request: Request,
-    ) -> io::Result<Response> {
-        let service = self.begin().await.map_err(io::Error::other)?;
-        let access = user.in_group(service);
-        let header =
-            RequestHeader { api: request.api(), version, correlation_id: 0, client_id: None };
-        let arrived_after = access.as_node().revision().map_err(io::Error::other)?;
-        let call = Call::new(
-            self.clone(),
-            access,
-            header,
-            arrived_after,
-            transactions::Channel::open(self),
-        );
-        dispatch(&call, request).await
-    }
-}
+use synod_kafka_wire::{Request, Response};
 
 /// Runs any request but those that the connection handles itself.
 pub(crate) async fn dispatch(call: &Call, request: Request) -> io::Result<Response> {

@@ -18,7 +18,7 @@
 //! - "Unknown topic" and "offset out of range" are decided from a state that is at least as new as the request.
 //!
 //! # Tests
-//! `tests/kafka_in_memory/` changes and pauses leaders and coordinators, and lets data expire. It calls [`Streams::respond`].
+//! `tests/slow/kafka/` of `synod-sim-nodes` changes and stalls leaders and coordinators, and lets data expire.
 //! `crates/app/synod/tests/suite/streams.rs` runs real nodes, and `tests/streams/` real clients.
 
 mod accounting;

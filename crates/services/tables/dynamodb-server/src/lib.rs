@@ -15,7 +15,7 @@
 //! - Only this crate has DynamoDB's error codes.
 //!
 //! # Tests
-//! `tests/dynamodb_in_memory.rs` sends transactions to the HTTP service, on the cluster in memory. `tests/tables/` at the root runs AWS's
+//! `tests/slow/dynamodb.rs` of `synod-sim-nodes` sends transactions while leaders change and stall. `tests/tables/` at the root runs AWS's
 //! SDKs and other programs against real nodes, and compares responses with those of two other servers.
 
 mod account;
@@ -39,7 +39,7 @@ mod transactions;
 mod writes;
 
 pub use protection::{Backups, Protection};
-pub use service::http_service;
+use service::http_service;
 
 use synod_access::Failure;
 use synod_frontend::{ClientPort, Opened, Protocol};

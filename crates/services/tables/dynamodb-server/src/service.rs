@@ -145,9 +145,8 @@ struct Service {
     last_id: AtomicU64,
 }
 
-/// The HTTP service that answers DynamoDB's requests. It needs no port: [`DynamoDb`](crate::DynamoDb) serves it on those of a node.
-#[must_use]
-pub fn http_service(
+/// The HTTP service that answers DynamoDB's requests.
+pub(crate) fn http_service(
     frontend: Frontend,
     tables: Tables,
     counters: Arc<ProtocolCounters>,

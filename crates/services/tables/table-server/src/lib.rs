@@ -17,7 +17,7 @@
 //!   are not fenced: their preconditions protect them.
 //!
 //! # Tests
-//! `tests/tables_in_memory.rs` has changes of leaders, paused former leaders and expiry, on the cluster in memory. `tests/tables/` at
+//! `tests/slow/tables.rs` of `synod-sim-nodes` changes and stalls leaders, and lets items expire. `tests/tables/` at
 //! the root runs real nodes and clients.
 
 mod findings;

@@ -5,10 +5,10 @@
 
 use super::link::link;
 use crate::directory::{DirectoryBackup, Encryption, Objects, Pinned, scope_of};
-use crate::host::{RealHost, Worker, lower_priority};
 use crate::limits::{KEY_SPACE_RESPONSE_BYTES_MAX, RESPONSE_BYTES_MAX};
 use crate::point::{FilesState, KeysState, States};
 use crate::waiter::{Waiter, unavailable};
+use crate::worker::{Worker, lower_priority};
 use std::sync::Arc;
 use synod_access::{BackupSource, KeySpaceSettings};
 use synod_api::synod::backup::v1::create_request::Kind;
@@ -50,10 +50,10 @@ pub(super) async fn create(
         if plan.only.is_some() { KEY_SPACE_RESPONSE_BYTES_MAX } else { RESPONSE_BYTES_MAX };
     let (link, relay) = link(time_limit, bytes_max);
     let (keep_running, stopped) = watch::channel(());
-    let mut waiter = Waiter::new(Arc::new(RealHost), stopped);
+    let mut waiter = Waiter::new(stopped);
     waiter.piece_timeout = Some(time_limit);
     let backup = DirectoryBackup { link: Arc::new(link), key, waiter };
-    let writer = Worker::spawn(&RealHost, "synod-backup", move || {
+    let writer = Worker::spawn("synod-backup", move || {
         let _permit = permit;
         lower_priority();
         backup.write(scope, || backup.waiter.wait(plan.pin())?)

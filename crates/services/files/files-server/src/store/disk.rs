@@ -148,7 +148,7 @@ impl ChunkDisk {
     pub(crate) fn device(&self) -> Option<u64> {
         match &self.common.medium {
             Medium::Guarded { segments, .. } => Some(segments.device()),
-            Medium::Directory(_) | Medium::Simulated(_) => None,
+            Medium::Directory(_) => None,
         }
     }
 

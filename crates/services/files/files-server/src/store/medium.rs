@@ -4,8 +4,8 @@ use super::GuardedDisk;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
-use synod_chunk_store::{ChunkStore, StoreError, StoreOptions};
-use synod_storage::{Disk, MemoryEngine, RealDisk, SimDisk, Space};
+use synod_chunk_store::{ChunkStore, StoreError};
+use synod_storage::{Disk, RealDisk, Space};
 
 #[derive(Debug)]
 pub(crate) enum Medium {
@@ -19,8 +19,6 @@ pub(crate) enum Medium {
         /// Whether neither the log nor the operating system needs its space.
         is_dedicated: bool,
     },
-    /// A disk in memory. Each start rebuilds the index from its segments.
-    Simulated(SimDisk),
 }
 
 impl Medium {
@@ -29,7 +27,6 @@ impl Medium {
         match self {
             Self::Directory(directory) => directory.exists(),
             Self::Guarded { .. } => true,
-            Self::Simulated(disk) => disk.used_bytes() > 0,
         }
     }
 
@@ -43,10 +40,6 @@ impl Medium {
             Self::Guarded { segments, index, .. } => {
                 ChunkStore::open_with_index_in(segments.clone(), index, cache_bytes)
             }
-            Self::Simulated(disk) => {
-                let index = Arc::new(MemoryEngine::new());
-                ChunkStore::open(Arc::new(disk.clone()), index, StoreOptions::default())
-            }
         }
     }
 
@@ -57,7 +50,6 @@ impl Medium {
                 Space::of(directory.parent().ok_or(io::ErrorKind::NotFound)?)
             }
             Self::Guarded { segments, .. } => segments.space(),
-            Self::Simulated(disk) => disk.space(),
         }
     }
 }

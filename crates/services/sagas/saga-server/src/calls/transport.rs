@@ -1,4 +1,4 @@
-//! Carries requests to services: over HTTP on a node, and without sockets in tests.
+//! Carries requests to services over HTTP.
 
 use super::connect::{Connector, Dialler};
 use super::failed::FailedAddresses;
@@ -11,18 +11,8 @@ use hyper_util::client::legacy::connect::{CaptureConnection, capture_connection}
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use std::error::Error;
 use std::net::SocketAddr;
-use std::pin::Pin;
 use std::time::Duration;
 use synod_saga_rules::limits::SERVICE_CALLS_MAX;
-
-/// Ends with the response of a service, or with why there is none. The service may then have got the request or not.
-pub type Exchange<'a> = Pin<Box<dyn Future<Output = Result<Response<Bytes>, String>> + Send + 'a>>;
-
-/// How a node reaches services. It gets only requests that the allow list has passed.
-pub trait Transport: Send + Sync {
-    /// Sends a request, and gives up after `timeout`. It follows no redirect.
-    fn send(&self, request: Request<Bytes>, timeout: Duration) -> Exchange<'_>;
-}
 
 /// A pool of connections to services.
 pub(crate) struct HttpTransport {
@@ -49,23 +39,24 @@ impl HttpTransport {
         let body = Limited::new(body, RESPONSE_BYTES_MAX).collect().await?;
         Ok(Response::from_parts(head, body.to_bytes()))
     }
-}
 
-impl Transport for HttpTransport {
-    fn send(&self, request: Request<Bytes>, timeout: Duration) -> Exchange<'_> {
-        Box::pin(async move {
-            let mut request = request.map(Full::new);
-            let connection = capture_connection(&mut request);
-            let reason = match tokio::time::timeout(timeout, self.exchange(request)).await {
-                Ok(Ok(response)) => return Ok(response),
-                Ok(Err(error)) => describe(&*error),
-                Err(_) => format!("no response within {} s", timeout.as_secs()),
-            };
-            if let Some(address) = address_of(&connection) {
-                self.failed.add(address);
-            }
-            Err(reason)
-        })
+    /// Sends a request that the allow list has passed, and follows no redirect. After an error, the service may have got it or not.
+    pub(crate) async fn send(
+        &self,
+        request: Request<Bytes>,
+        timeout: Duration,
+    ) -> Result<Response<Bytes>, String> {
+        let mut request = request.map(Full::new);
+        let connection = capture_connection(&mut request);
+        let reason = match tokio::time::timeout(timeout, self.exchange(request)).await {
+            Ok(Ok(response)) => return Ok(response),
+            Ok(Err(error)) => describe(&*error),
+            Err(_) => format!("no response within {} s", timeout.as_secs()),
+        };
+        if let Some(address) = address_of(&connection) {
+            self.failed.add(address);
+        }
+        Err(reason)
     }
 }
 

@@ -55,7 +55,7 @@ impl DueTask {
             // The message of a sender without a URL counts as committed, as in dtm.
             return Some((call, Outcome::Done));
         }
-        let outcome = request.send(&*shared.transport).await;
+        let outcome = request.send(&shared.transport).await;
         shared.counters.count_call(&outcome);
         Some((call, outcome))
     }
