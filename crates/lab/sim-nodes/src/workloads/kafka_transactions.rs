@@ -8,6 +8,7 @@ use crate::clients::kafka::{Broker, Coordinated, Topic, check_code, next_message
 use crate::failure::{Attempt, Failure};
 use crate::payload::{Value, payload};
 use async_trait::async_trait;
+use std::mem;
 use std::time::Duration;
 use synod_kafka_client::{Consumer, Offsets, Producer};
 use synod_kafka_wire::add_partitions_to_txn::{
@@ -16,7 +17,8 @@ use synod_kafka_wire::add_partitions_to_txn::{
 use synod_kafka_wire::end_txn::{EndTxnRequest, EndTxnResponse};
 use synod_kafka_wire::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
 use synod_kafka_wire::records::{BatchBuilder, Codec, Record, Sequence, set_sequence};
-use tokio::time::timeout;
+use tokio::task::spawn_local;
+use tokio::time::{sleep, timeout};
 
 const TOPIC: Topic = Topic { name: "transactions", partitions: 2 };
 const IDS: [&str; 6] = ["a", "b", "c", "d", "e", "f"];
@@ -25,6 +27,9 @@ const TRANSACTION_TIMEOUT_MS: i32 = 15_000;
 /// A producer repeats its `EndTxn` on a new connection after this time, up to so often.
 const END_TIMEOUT: Duration = Duration::from_secs(1);
 const END_ATTEMPTS_MAX: usize = 4;
+
+/// The network delays one in so many first attempts of an `EndTxn`, until the producer may have begun its next transaction.
+const LATE_END_ODDS: usize = 8;
 
 /// Where a batch has the low byte of its attributes, and the bit that makes it transactional.
 const ATTRIBUTES_AT: usize = 22;
@@ -105,6 +110,15 @@ impl Transactor {
             producer_epoch,
             committed,
         };
+        if client.chance.one_in(LATE_END_ODDS) {
+            let new = Broker::coordinator(client, Coordinated::Transaction, self.id).await?;
+            let (mut old, late) = (mem::replace(&mut self.coordinator, new), request.clone());
+            let delay = END_TIMEOUT / 10 + client.chance.up_to(2 * END_TIMEOUT);
+            spawn_local(async move {
+                sleep(delay).await;
+                old.ask::<EndTxnResponse>(late).await
+            });
+        }
         for _ in 0..END_ATTEMPTS_MAX {
             let asking = self.coordinator.ask::<EndTxnResponse>(request.clone());
             if let Ok(Ok(ended)) = timeout(END_TIMEOUT, asking).await {
