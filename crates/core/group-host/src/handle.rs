@@ -5,7 +5,7 @@ use crate::clock::Clock;
 use crate::config::HostConfig;
 use crate::engines::Engines;
 use crate::inbox::{Inbox, PeerMessage};
-use crate::injected::HostFault;
+use crate::injected::{HostFault, Injected};
 use crate::log_thread::LogTask;
 use crate::queue::Queue;
 use crate::requests::Requests;
@@ -49,8 +49,7 @@ pub(crate) struct HostShared {
     pub(crate) engines: Weak<Engines>,
     pub(crate) stop_signal: StopSignal,
     pub(crate) in_flight: Arc<Semaphore>,
-    /// Empty outside of tests, so that no request takes its lock.
-    pub(crate) injected: OnceLock<parking_lot::Mutex<Option<HostFault>>>,
+    pub(crate) injected: Injected,
 }
 
 /// The size of a node's data.
@@ -213,6 +212,15 @@ impl HostHandle {
     /// Whether a group is larger than its quota.
     pub fn is_over_quota(&self, group: GroupId) -> bool {
         self.quota_of(group).is_some_and(|quota| self.size_of(group) > quota)
+    }
+
+    /// Replaces the injected fault.
+    pub fn inject(&self, fault: Option<HostFault>) {
+        self.shared.injected.set(fault);
+    }
+
+    pub(crate) fn injects(&self, fault: &HostFault) -> bool {
+        self.shared.injected.get().as_ref() == Some(fault)
     }
 
     /// The leader that this node believes in, and its term; none for an unknown group.

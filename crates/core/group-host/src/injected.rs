@@ -1,6 +1,7 @@
 //! Faults that tests inject into a running node. They are run-time switches, so that the tested binary is the one that ships.
 
-use crate::handle::HostHandle;
+use parking_lot::Mutex;
+use std::sync::OnceLock;
 use synod_access::Failure;
 use synod_consensus::GroupId;
 
@@ -21,22 +22,21 @@ pub enum HostFault {
     NoFence,
 }
 
-impl HostHandle {
-    /// Replaces the injected fault.
-    pub fn inject(&self, fault: Option<HostFault>) {
-        *self.shared.injected.get_or_init(Default::default).lock() = fault;
+/// The fault of a host. It is empty outside of tests, so that no request takes its lock.
+#[derive(Debug, Default)]
+pub(crate) struct Injected(OnceLock<Mutex<Option<HostFault>>>);
+
+impl Injected {
+    pub(crate) fn set(&self, fault: Option<HostFault>) {
+        *self.0.get_or_init(Mutex::default).lock() = fault;
     }
 
-    fn injected(&self) -> Option<HostFault> {
-        self.shared.injected.get()?.lock().clone()
+    pub(crate) fn get(&self) -> Option<HostFault> {
+        self.0.get()?.lock().clone()
     }
 
-    pub(crate) fn injects(&self, fault: &HostFault) -> bool {
-        self.injected().as_ref() == Some(fault)
-    }
-
-    pub(crate) fn injected_failure(&self, group: GroupId) -> Option<Failure> {
-        match self.injected()? {
+    pub(crate) fn failure_in(&self, group: GroupId) -> Option<Failure> {
+        match self.get()? {
             HostFault::Fail(failure) => Some(failure),
             HostFault::FailIn(failing, failure) => (failing == group).then_some(failure),
             _ => None,

@@ -10,6 +10,7 @@ use crate::error::HostError;
 use crate::flush_thread::{FlushThread, FlushThresholds};
 use crate::handle::{HostHandle, HostShared};
 use crate::host::Host;
+use crate::injected::Injected;
 use crate::limits::{DISK_PER_TRAILING_BYTES, REQUESTS_IN_FLIGHT_MAX};
 use crate::log_thread::LogThread;
 use crate::open_group::OpenGroup;
@@ -148,7 +149,7 @@ fn new_handle(
         engines: Arc::downgrade(engines),
         stop_signal: StopSignal::new(),
         in_flight: Arc::new(Semaphore::new(REQUESTS_IN_FLIGHT_MAX)),
-        injected: std::sync::OnceLock::new(),
+        injected: Injected::default(),
     };
     HostHandle { shared: Arc::new(shared) }
 }

@@ -220,7 +220,7 @@ impl HostHandle {
     /// A hosted group that hears its peers. A request to another one would only wait for its deadline.
     fn connected(&self, group: GroupId) -> Result<Arc<SharedGroup>, Failure> {
         let hosted = self.hosted(group)?;
-        if let Some(failure) = self.injected_failure(group) {
+        if let Some(failure) = self.shared.injected.failure_in(group) {
             return Err(failure);
         }
         if hosted.is_suspended() { Err(Failure::Refused(Refused::NoLeader)) } else { Ok(hosted) }
