@@ -15,7 +15,8 @@ fn engine_threads() -> Vec<String> {
     let tasks = std::fs::read_dir("/proc/self/task").unwrap().flatten();
     let names = tasks.filter_map(|task| std::fs::read_to_string(task.path().join("comm")).ok());
     let names = names.map(|name| name.trim().to_owned());
-    names.filter(|name| name.starts_with("synod-") || name.starts_with("task_runner")).collect()
+    let prefixes = ["synod-compute", "synod-schedule", "task_runner"];
+    names.filter(|name| prefixes.iter().any(|prefix| name.starts_with(prefix))).collect()
 }
 
 #[test]

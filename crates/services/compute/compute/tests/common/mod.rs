@@ -5,6 +5,7 @@
 #![allow(clippy::unwrap_used)]
 
 pub mod data;
+mod members;
 pub mod network;
 
 use std::path::PathBuf;
@@ -16,6 +17,7 @@ use datafusion::arrow::ipc::reader::StreamReader;
 use datafusion::arrow::util::pretty::pretty_format_batches;
 use datafusion::prelude::{SessionConfig, SessionContext};
 use datafusion::sql::parser::DFParser;
+use synod_access::AccessControl;
 use synod_compute::gateway::Gateway;
 use synod_compute::wire::compute_client::ComputeClient;
 use synod_compute::wire::compute_server::ComputeServer;
@@ -27,6 +29,7 @@ use tempfile::TempDir;
 use tokio::runtime::Runtime;
 use tonic::Status;
 
+use members::WithEngines;
 use network::{Network, Node};
 
 /// Longer than anything here takes; for tests that would otherwise hang.
@@ -45,7 +48,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// `count` nodes, with two task threads each; the first leads.
+    /// `count` nodes, at most three, with two task threads each; the first leads.
     pub fn start(count: u64) -> Self {
         Self::start_with(count, |config| config)
     }
@@ -64,7 +67,7 @@ impl Cluster {
             config.task_threads = 2;
             // The tests are about stages on several nodes, and their files are small.
             config.single_task_bytes_max = 0;
-            let access_control = cluster.groups.access_control();
+            let access_control = AccessControl::from(WithEngines(cluster.groups.handle()));
             let tables =
                 synod_table_server::Tables::new(&access_control, Arc::new(node.clone()), u64::MAX);
             let services =
