@@ -14,11 +14,11 @@ pub enum HostFault {
     FailIn(GroupId, Failure),
     /// Proposals and questions about leases panic in this group.
     PanicIn(GroupId),
-    /// Nobody aborts a transaction whose coordinator is silent.
+    /// Resolvers do not abort a prepared transaction when its lease expires.
     KeepIntents,
-    /// Requests never time out. So only its term keeps a late proposal from taking effect.
+    /// Requests have no deadline, so only the check of the term refuses a late proposal.
     NoDeadline,
-    /// Neither does its term.
+    /// Requests have no deadline, and proposals are not bound to a term.
     NoFence,
 }
 

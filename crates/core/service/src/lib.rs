@@ -12,7 +12,7 @@
 //! | findings | [`Finding`], and the building blocks in [`diagnosis`] |
 //! | a quota on data in several groups | [`quota::RecentSizes`], and [`growth`] for the warning before it is reached |
 //!
-//! Only the node implements the traits below these.
+//! The node implements the traits below these.
 //!
 //! # Invariants
 //! - A call reaches the cluster only through the [`Call`] that admitted it, with the rights of its user.

@@ -1,4 +1,4 @@
-//! Sessions, locks, elections and barriers against an in-memory server.
+//! Sessions, locks, elections and barriers against one real node.
 
 #![allow(clippy::unwrap_used, reason = "a test fails where something is not as expected")]
 
