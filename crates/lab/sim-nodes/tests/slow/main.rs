@@ -20,8 +20,8 @@ use common::search;
 
 #[test]
 fn more_seeds_keep_every_promise_and_give_the_same_trace_twice() {
-    let (has_passed, printed) = search("--seeds 3..6 --twice");
-    assert!(has_passed && printed.contains("0 of 3 seeds"), "{printed}");
+    let (has_passed, printed) = search("--seeds 3..7 --twice");
+    assert!(has_passed && printed.contains("0 of 4 seeds"), "{printed}");
 }
 
 #[test]
