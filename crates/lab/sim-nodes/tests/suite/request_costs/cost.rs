@@ -21,7 +21,13 @@ const SETTLING: Duration = Duration::from_millis(25);
 
 /// Allocations may differ by the larger of these, because they depend on the order of threads, and compilers optimize a few away.
 const ALLOCATIONS_TOLERANCE: u64 = 2;
-const ALLOCATIONS_TOLERANCE_PERCENT: u64 = 8;
+const ALLOCATIONS_TOLERANCE_PERCENT: u64 = 3;
+
+/// The same for a request that also writes chunks, which more threads take part in.
+const CHUNKS_TOLERANCE_PERCENT: u64 = 8;
+
+/// The syncs of a request that writes only the logs.
+const LOG_SYNCS: u64 = 3;
 
 /// The figures of a row, in the order of [`HEADING`].
 #[derive(Default)]
@@ -76,7 +82,13 @@ impl Cost {
     pub(crate) fn matches(&self, pinned: &Self) -> bool {
         let [counts @ .., allocations] = self.0;
         let [pinned_counts @ .., pinned_allocations] = pinned.0;
-        let share = pinned_allocations * ALLOCATIONS_TOLERANCE_PERCENT / 100;
+        let [.., syncs] = pinned_counts;
+        let percent = if syncs > LOG_SYNCS {
+            CHUNKS_TOLERANCE_PERCENT
+        } else {
+            ALLOCATIONS_TOLERANCE_PERCENT
+        };
+        let share = pinned_allocations * percent / 100;
         let tolerance = share.max(ALLOCATIONS_TOLERANCE);
         counts == pinned_counts && allocations.abs_diff(pinned_allocations) <= tolerance
     }
