@@ -5,6 +5,9 @@ use crate::cluster::S3_PORT;
 use crate::failure::{Attempt, Failure, tolerate};
 use bytes::Bytes;
 use http::{Method, Request, Response};
+use quick_xml::Reader;
+use quick_xml::events::Event;
+use quick_xml::name::QName;
 
 /// A bucket, by its name.
 #[derive(Clone, Copy)]
@@ -13,11 +16,20 @@ pub(crate) struct Bucket(pub(crate) &'static str);
 /// The data of an object, and its ETag.
 pub(crate) type Object = (Bytes, String);
 
-/// The texts of all elements with a name. Ours need no escaping.
+/// The texts of all elements with a name. Ours have no entities.
 fn elements(xml: &[u8], name: &str) -> Vec<String> {
-    let xml = String::from_utf8_lossy(xml);
-    let after_tags = xml.split(&format!("<{name}>")).skip(1).map(str::to_owned).collect::<Vec<_>>();
-    after_tags.iter().filter_map(|rest| Some(rest.split_once('<')?.0.to_owned())).collect()
+    let mut reader = Reader::from_str(str::from_utf8(xml).expect("a response is UTF-8"));
+    let mut texts = Vec::new();
+    loop {
+        match reader.read_event().expect("a response is XML") {
+            Event::Start(start) if start.name() == QName(name) => {
+                let text = reader.read_text(start.name()).expect("a response is XML");
+                texts.push(text.into_inner().into_owned());
+            }
+            Event::Eof => return texts,
+            _ => {}
+        }
+    }
 }
 
 fn etag(response: &Response<Bytes>) -> String {
