@@ -17,6 +17,10 @@ use tracing::level_filters::LevelFilter;
 /// A run takes seconds. One that takes this long in real time has a thread that spins.
 const RUN_TIMEOUT: Duration = Duration::from_mins(3);
 
+/// One thread runs at a time, so one heap serves all. In huge pages, it makes a run about 8% faster.
+const HEAP_SETTINGS: &str =
+    "glibc.malloc.arena_max=1:glibc.malloc.hugetlb=1:glibc.malloc.top_pad=67108864";
+
 /// This program, also once a build has replaced its file.
 const OWN_PROGRAM: &str = "/proc/self/exe";
 
@@ -130,6 +134,7 @@ fn run_in_child(arguments: &Arguments, seed: u64) -> Result<String, String> {
     command
         .arg(format!("--seed={seed}"))
         .args(part_flags(arguments))
+        .env("GLIBC_TUNABLES", HEAP_SETTINGS)
         .stdout(Stdio::piped())
         .stderr(Stdio::null());
     let mut child = command.spawn().expect("the program can start itself");
