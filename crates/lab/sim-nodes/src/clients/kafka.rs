@@ -136,43 +136,60 @@ impl Broker {
         Ok(leaders)
     }
 
-    /// Appends a batch, and returns its offset.
+    /// Appends batches, each in a request of its own, without waiting in between. Returns their offsets.
     pub(crate) async fn produce(
         &mut self,
         (topic, index): (Topic, i32),
         transactional_id: Option<&str>,
-        batch: Bytes,
-    ) -> Attempt<i64> {
-        let partition_data = vec![PartitionProduceData { index, records: Some(batch) }];
-        let request = ProduceRequest {
-            transactional_id: transactional_id.map(Into::into),
-            acks: -1,
-            timeout_ms: TIMEOUT.as_millis() as i32,
-            topic_data: vec![TopicProduceData { name: topic.name.into(), partition_data }],
-        };
-        let produced: ProduceResponse = self.ask(request).await?;
-        let result = &produced.responses[0].partition_responses[0];
-        check_code(result.error_code)?;
-        Ok(result.base_offset)
+        batches: impl IntoIterator<Item = Bytes>,
+    ) -> Attempt<Vec<i64>> {
+        let mut headers = Vec::new();
+        for batch in batches {
+            let partition_data = vec![PartitionProduceData { index, records: Some(batch) }];
+            let request = ProduceRequest {
+                transactional_id: transactional_id.map(Into::into),
+                acks: -1,
+                timeout_ms: TIMEOUT.as_millis() as i32,
+                topic_data: vec![TopicProduceData { name: topic.name.into(), partition_data }],
+            };
+            headers.push(self.send(request.into()).await?);
+        }
+        let mut offsets = Vec::new();
+        for header in headers {
+            let produced: ProduceResponse = self.receive(&header).await?;
+            let result = &produced.responses[0].partition_responses[0];
+            check_code(result.error_code)?;
+            offsets.push(result.base_offset);
+        }
+        Ok(offsets)
     }
 
-    /// Sends a request of the newest version.
     pub(crate) async fn ask<T: TryFrom<Response>>(
         &mut self,
         request: impl Into<Request>,
     ) -> Attempt<T> {
-        let request = request.into();
+        let header = self.send(request.into()).await?;
+        self.receive(&header).await
+    }
+
+    /// Uses the newest version of the request.
+    async fn send(&mut self, request: Request) -> Attempt<RequestHeader> {
         self.requests_sent += 1;
         let (api, correlation_id) = (request.api(), self.requests_sent);
         let header =
             RequestHeader { api, version: *api.versions().end(), correlation_id, client_id: None };
-        let exchange = async {
-            self.socket.write_all(&encode_request(&header, &request).concat()).await?;
+        timeout(TIMEOUT, self.socket.write_all(&encode_request(&header, &request).concat()))
+            .await??;
+        Ok(header)
+    }
+
+    async fn receive<T: TryFrom<Response>>(&mut self, header: &RequestHeader) -> Attempt<T> {
+        let reading = async {
             let mut frame = vec![0; self.socket.read_u32().await? as usize];
             self.socket.read_exact(&mut frame).await.map(|_| frame)
         };
-        let frame = timeout(TIMEOUT, exchange).await??;
-        let response = decode_response(&header, frame.into()).expect("a response is well-formed");
+        let frame = timeout(TIMEOUT, reading).await??;
+        let response = decode_response(header, frame.into()).expect("a response is well-formed");
         Ok(T::try_from(response).ok().expect("a response is of its request's kind"))
     }
 }

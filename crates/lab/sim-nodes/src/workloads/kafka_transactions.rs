@@ -95,7 +95,7 @@ impl Transactor {
         batch[ATTRIBUTES_AT] |= TRANSACTIONAL;
         set_sequence(&mut batch, self.sequence);
         for (index, leader) in (0..).zip(&mut self.leaders) {
-            leader.produce((TOPIC, index), Some(self.id), batch.clone().into()).await?;
+            leader.produce((TOPIC, index), Some(self.id), [batch.clone().into()]).await?;
             client.world.pause(&client.chance).await;
         }
         self.sequence.first += 1;

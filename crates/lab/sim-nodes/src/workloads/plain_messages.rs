@@ -9,6 +9,7 @@ use crate::clients::kafka::{Broker, Position, Topic};
 use crate::failure::{Attempt, Failure};
 use crate::payload::Value;
 use async_trait::async_trait;
+use futures::future::join_all;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,6 +20,9 @@ const TOPIC: Topic = Topic { name: "plain", partitions: 3 };
 
 /// After this time, a producer gives a message up, and looks for the leader again.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// So many batches may be sent on a connection before the first response.
+const IN_FLIGHT_MAX: usize = 3;
 
 #[derive(Default)]
 pub(super) struct PlainMessages {
@@ -31,15 +35,24 @@ pub(super) struct PlainMessages {
 
 impl PlainMessages {
     async fn send(&self, client: &Client, leader: &mut Broker, partition: i32) -> Attempt {
-        let value = client.world.new_value();
-        let batch = batch_of(Some(value)).finish(Codec::None, Sequence::NONE);
-        self.brokers.borrow_mut().insert(value, leader.address.clone());
-        let sending = leader.produce((TOPIC, partition), None, batch);
-        let Ok(Ok(offset)) = timeout(REQUEST_TIMEOUT, sending).await else {
-            self.given_up.borrow_mut().insert(value, client.world.new_value());
-            return Err(Failure::unknown("the leader has not taken a message"));
+        let values = Vec::from_iter(
+            (0..=client.chance.below(IN_FLIGHT_MAX)).map(|_| client.world.new_value()),
+        );
+        self.brokers
+            .borrow_mut()
+            .extend(values.iter().map(|value| (*value, leader.address.clone())));
+        let batches =
+            values.iter().map(|it| batch_of(Some(*it)).finish(Codec::None, Sequence::NONE));
+        let sending = leader.produce((TOPIC, partition), None, batches);
+        let Ok(Ok(offsets)) = timeout(REQUEST_TIMEOUT, sending).await else {
+            let later_from = client.world.new_value();
+            self.given_up.borrow_mut().extend(values.iter().map(|value| (*value, later_from)));
+            return Err(Failure::unknown("the leader has not taken all messages"));
         };
-        self.changes.note((partition, offset), value);
+        require!(History, offsets.is_sorted(), "{values:?} of one connection are at {offsets:?}");
+        for (offset, value) in offsets.into_iter().zip(values) {
+            self.changes.note((partition, offset), value);
+        }
         client.world.acknowledged_writes.update(|writes| writes + 1);
         Ok(())
     }
@@ -65,14 +78,16 @@ impl Workload for PlainMessages {
     }
 
     fn roles(&self) -> &'static [&'static str] {
-        &["producer", "producer", "producer"]
+        &["producer", "producer"]
     }
 
     async fn work(&self, _: &str, client: &Client) -> Attempt {
         let mut leaders = Broker::leaders(client, TOPIC).await?;
         loop {
-            let partition = client.chance.below(leaders.len());
-            self.send(client, &mut leaders[partition], partition as i32).await?;
+            let sends = (0..)
+                .zip(&mut leaders)
+                .map(|(partition, leader)| self.send(client, leader, partition));
+            join_all(sends).await.into_iter().collect::<Attempt>()?;
             client.succeeded().await;
         }
     }
