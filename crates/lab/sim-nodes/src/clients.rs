@@ -40,6 +40,8 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 /// After one in so many successes, a session that is not sticky moves to another member.
 const MOVE_ODDS: usize = 40;
 
+const HURRIED_REQUESTS: u32 = 20;
+
 pub(crate) struct Client {
     pub(crate) world: Rc<World>,
     pub(crate) chance: Chance,
@@ -51,6 +53,8 @@ pub(crate) struct Client {
     http: http::Connections,
     zookeeper: zookeeper::Attachment,
     successes: Cell<u64>,
+    /// So many more successes are not followed by a pause.
+    hurried: Cell<u32>,
 }
 
 impl Client {
@@ -64,6 +68,7 @@ impl Client {
             http: http::Connections::default(),
             zookeeper: zookeeper::Attachment::default(),
             successes: Cell::new(0),
+            hurried: Cell::new(0),
         }
     }
 
@@ -113,7 +118,15 @@ impl Client {
         if !self.is_sticky && self.chance.one_in(MOVE_ODDS) {
             self.move_on();
         }
-        self.world.pause(&self.chance).await;
+        match self.hurried.get().checked_sub(1) {
+            Some(left) => self.hurried.set(left),
+            None => self.world.pause(&self.chance).await,
+        }
+    }
+
+    /// Lets its next requests follow each other at once, so that they meet work that it has just caused.
+    pub(crate) fn hurry(&self) {
+        self.hurried.set(HURRIED_REQUESTS);
     }
 
     pub(crate) fn note_success(&self) {

@@ -97,7 +97,7 @@ pub(crate) const WORKLOADS: &[WorkloadKind] = &[
     kind("consumer_groups", "streams", || Rc::new(consumer_groups::ConsumerGroups::default())),
     kind("feeds", "streams", || Rc::new(feeds::Feeds::default())),
     kind("items", "tables", || Rc::new(Registers::new(items::Items))),
-    kind("transfers", "tables", || Rc::new(transfers::Transfers)),
+    kind("transfers", "tables", || Rc::new(transfers::Transfers::default())),
     kind("table_streams", "tables", || Rc::new(table_streams::TableStreams::default())),
     kind("recreation", "tables", || Rc::new(recreation::Recreation::default())),
     kind("commits", "commits", || Rc::new(commits::Commits::default())),

@@ -7,13 +7,16 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
 use http::Request;
 use serde_json::{Value as Json, json};
+use synod_api::synod::tables::v1::{SplitRequest, tables_client::TablesClient};
 
-/// The attribute of the index, which has the same name.
+/// The attribute of all indexes. The first index has the same name.
 pub(crate) const INDEXED: &str = "colour";
 
 /// A table, by its name.
 #[derive(Clone, Copy)]
 pub(crate) struct Table(pub(crate) &'static str);
+
+const SPLIT_ODDS: usize = 15;
 
 const STREAM_OPERATIONS: [&str; 4] =
     ["ListStreams", "DescribeStream", "GetShardIterator", "GetRecords"];
@@ -52,11 +55,21 @@ pub(crate) fn contents(item: &Json) -> (String, Bytes) {
     (item["name"]["S"].as_str().unwrap_or_default().to_owned(), data.unwrap_or_default().into())
 }
 
+fn attribute(name: &str) -> Json {
+    json!({"AttributeName": name, "AttributeType": "S"})
+}
+
+fn schema(name: &str) -> Json {
+    json!([{"AttributeName": name, "KeyType": "HASH"}])
+}
+
+fn index(name: &str) -> Json {
+    json!({"IndexName": name, "KeySchema": schema(INDEXED), "Projection": {"ProjectionType": "ALL"}})
+}
+
 impl Table {
     /// Succeeds once the table is active.
     pub(crate) async fn create(self, client: &Client, has_index: bool) -> Attempt {
-        let attribute = |name| json!({"AttributeName": name, "AttributeType": "S"});
-        let schema = |name| json!([{"AttributeName": name, "KeyType": "HASH"}]);
         let mut request = json!({
             "TableName": self.0,
             "BillingMode": "PAY_PER_REQUEST",
@@ -65,15 +78,45 @@ impl Table {
         });
         if has_index {
             request["AttributeDefinitions"] = json!([attribute("name"), attribute(INDEXED)]);
-            request["GlobalSecondaryIndexes"] = json!([{
-                "IndexName": INDEXED,
-                "KeySchema": schema(INDEXED),
-                "Projection": {"ProjectionType": "ALL"},
-            }]);
+            request["GlobalSecondaryIndexes"] = json!([index(INDEXED)]);
         }
         tolerate("ResourceInUse", send(client, "CreateTable", request).await)?;
-        let described = send(client, "DescribeTable", json!({"TableName": self.0})).await?;
-        expect(described["Table"]["TableStatus"] == "ACTIVE", "the table is not active")
+        expect(self.describe(client).await?["TableStatus"] == "ACTIVE", "the table is not active")
+    }
+
+    async fn describe(self, client: &Client) -> Attempt<Json> {
+        Ok(send(client, "DescribeTable", json!({"TableName": self.0})).await?["Table"].take())
+    }
+
+    /// The names of its indexes, once all are built.
+    pub(crate) async fn indexes(self, client: &Client) -> Attempt<Vec<String>> {
+        let table = self.describe(client).await?;
+        let indexes = table["GlobalSecondaryIndexes"].as_array().into_iter().flatten();
+        expect(indexes.clone().all(|it| it["IndexStatus"] == "ACTIVE"), "an index is not active")?;
+        Ok(indexes.filter_map(|it| Some(it["IndexName"].as_str()?.to_owned())).collect())
+    }
+
+    /// Begins to build an index, or deletes it if it exists.
+    pub(crate) async fn toggle_index(self, client: &Client, name: &str) -> Attempt {
+        let mut request = json!({"TableName": self.0});
+        if self.indexes(client).await?.iter().any(|index| index == name) {
+            request["GlobalSecondaryIndexUpdates"] = json!([{"Delete": {"IndexName": name}}]);
+        } else {
+            request["AttributeDefinitions"] = json!([attribute(INDEXED)]);
+            request["GlobalSecondaryIndexUpdates"] = json!([{"Create": index(name)}]);
+        }
+        send(client, "UpdateTable", request).await.map(drop)
+    }
+
+    /// Now and then, begins to spread the table over more groups. The client's next requests meet the move.
+    pub(crate) async fn maybe_split(self, client: &Client) {
+        if client.chance.one_in(SPLIT_ODDS) {
+            let request = SplitRequest { table: self.0.into(), groups: 0 };
+            // It is refused once the table has all groups.
+            if call!(client, TablesClient::split, request).is_ok() {
+                client.hurry();
+            }
+        }
     }
 
     pub(crate) async fn get(self, client: &Client, name: &str) -> Attempt<Option<Bytes>> {
@@ -81,15 +124,15 @@ impl Table {
         Ok(send(client, "GetItem", request).await?.get("Item").map(|item| contents(item).1))
     }
 
-    /// All items, from the table or from its index.
+    /// All items, from the table or from an index.
     pub(crate) async fn scan(
         self,
         client: &Client,
-        of_index: bool,
+        index: Option<&str>,
     ) -> Attempt<Vec<(String, Bytes)>> {
-        let mut request = json!({"TableName": self.0, "ConsistentRead": !of_index});
-        if of_index {
-            request["IndexName"] = json!(INDEXED);
+        let mut request = json!({"TableName": self.0, "ConsistentRead": index.is_none()});
+        if let Some(index) = index {
+            request["IndexName"] = json!(index);
         }
         let mut items = Vec::new();
         loop {

@@ -62,7 +62,7 @@ async fn read_all(client: &Client) -> Attempt<State> {
     let stores = [
         ("key", read_prefix(&client.etcd(), PREFIX).await?),
         ("znode", zookeeper::read_children(client, PARENT).await?),
-        ("item", TABLE.scan(client, false).await?),
+        ("item", TABLE.scan(client, None).await?),
         ("file", read_objects(client, BUCKET, "done/").await?),
     ];
     let mut all = State::new();

@@ -1,4 +1,4 @@
-//! Items as registers, in a table whose index must equal it. With small limits, the table splits.
+//! Items as registers, in a table whose indexes must equal it. Meanwhile the table splits, and an index comes and goes.
 
 use super::registers::Store;
 use crate::clients::Client;
@@ -9,6 +9,11 @@ use bytes::Bytes;
 use serde_json::{Value as Json, json};
 
 const TABLE: Table = Table("items");
+
+const SECOND_INDEX: &str = "second";
+
+/// One in so many puts follows the creation or the deletion of the second index.
+const INDEX_CHANGE_ODDS: usize = 25;
 
 pub(super) struct Items;
 
@@ -34,6 +39,12 @@ impl Store for Items {
     }
 
     async fn put(&self, client: &Client, name: &str, data: Bytes) -> Attempt {
+        TABLE.maybe_split(client).await;
+        if client.chance.one_in(INDEX_CHANGE_ODDS)
+            && TABLE.toggle_index(client, SECOND_INDEX).await.is_ok()
+        {
+            client.hurry();
+        }
         send(client, "PutItem", put_request(client, name, &data)).await.map(drop)
     }
 
@@ -53,10 +64,12 @@ impl Store for Items {
     }
 
     async fn read_all(&self, client: &Client) -> Attempt<Vec<(String, Bytes)>> {
-        let items = TABLE.scan(client, false).await?;
-        let indexed = TABLE.scan(client, true).await?;
-        expect(TABLE.scan(client, false).await? == items, "a late write has changed the table")?;
-        require!(History, indexed == items, "the index differs from its table");
+        let items = TABLE.scan(client, None).await?;
+        for index in TABLE.indexes(client).await? {
+            let indexed = TABLE.scan(client, Some(&index)).await?;
+            expect(TABLE.scan(client, None).await? == items, "a late write has changed the table")?;
+            require!(History, indexed == items, "the index {index} differs from its table");
+        }
         Ok(items)
     }
 }

@@ -78,6 +78,7 @@ impl Workload for TableStreams {
     }
 
     async fn work(&self, _: &str, client: &Client) -> Attempt {
+        TABLE.maybe_split(client).await;
         self.put(client).await?;
         client.succeeded().await;
         Ok(())

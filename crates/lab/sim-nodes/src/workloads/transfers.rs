@@ -1,4 +1,4 @@
-//! DynamoDB's transactions move amounts between accounts in two tables. Every transactional read finds the sum 0.
+//! DynamoDB's transactions move amounts between accounts in two tables, while those split. Every transactional read finds the sum 0.
 
 use super::Workload;
 use crate::clients::Client;
@@ -6,6 +6,9 @@ use crate::clients::dynamodb::{Table, key, send};
 use crate::failure::{Attempt, Failure};
 use async_trait::async_trait;
 use serde_json::{Value as Json, json};
+use std::cell::RefCell;
+use std::time::Duration;
+use synod_sim_os::elapsed;
 
 const ACCOUNTS: [(Table, &str); 4] =
     [(CHECKING, "ann"), (CHECKING, "bob"), (SAVINGS, "ann"), (SAVINGS, "bob")];
@@ -15,7 +18,21 @@ const SAVINGS: Table = Table("savings");
 /// A transfer is sent so often with its token, while its outcome is unknown.
 const ATTEMPTS_MAX: usize = 3;
 
-pub(super) struct Transfers;
+/// A transfer that has succeeded is sent again for up to so long. Its token lasts ten minutes.
+const REPEAT_AGE_MAX: Duration = Duration::from_mins(5);
+
+#[derive(Default)]
+pub(super) struct Transfers {
+    done: RefCell<Vec<Transfer>>,
+}
+
+/// It also counts itself in an item of its own, which shows if its token has let it take effect twice.
+#[derive(Clone)]
+struct Transfer {
+    token: String,
+    request: Json,
+    began: Duration,
+}
 
 fn add((table, name): (Table, &str), amount: i64) -> Json {
     json!({"Update": {
@@ -26,26 +43,67 @@ fn add((table, name): (Table, &str), amount: i64) -> Json {
     }})
 }
 
-/// Each transfer also counts itself in an item of its own, which shows if its token has let it take effect twice.
-async fn transfer(client: &Client) -> Attempt {
-    let token = format!("transfer-{}", client.world.new_value());
-    let (accounts, amount) =
-        (client.chance.sample(&ACCOUNTS, 2), 1 + client.chance.below(99) as i64);
-    let updates = [add(accounts[0], -amount), add(accounts[1], amount), add((SAVINGS, &token), 1)];
-    let request = json!({"TransactItems": updates, "ClientRequestToken": token});
-    let mut result = Err(Failure::unknown("it was not sent"));
-    for _ in 0..ATTEMPTS_MAX {
-        result = send(client, "TransactWriteItems", request.clone()).await;
-        if !matches!(result, Err(Failure::Unknown(_))) {
-            break;
-        }
-        client.move_on();
+impl Transfer {
+    fn draw(client: &Client) -> Self {
+        let token = format!("transfer-{}", client.world.new_value());
+        let accounts = client.chance.sample(&ACCOUNTS, 2);
+        let amount = 1 + client.chance.below(99) as i64;
+        let updates =
+            [add(accounts[0], -amount), add(accounts[1], amount), add((SAVINGS, &token), 1)];
+        let request = json!({"TransactItems": updates, "ClientRequestToken": token});
+        Self { token, request, began: elapsed() }
     }
-    result?;
-    client.world.acknowledged_writes.update(|writes| writes + 1);
-    let counted = balances(client, &[(SAVINGS, &token)]).await?;
-    require!(History, counted == [1], "{token} has taken effect {counted:?} times");
-    Ok(())
+
+    async fn send(&self, client: &Client) -> Attempt {
+        let mut result = Err(Failure::unknown("it was not sent"));
+        for _ in 0..ATTEMPTS_MAX {
+            result = send(client, "TransactWriteItems", self.request.clone()).await;
+            if !matches!(result, Err(Failure::Unknown(_))) {
+                break;
+            }
+            client.move_on();
+        }
+        result.map(drop)
+    }
+
+    /// Both a condition and a read must find its count.
+    async fn check_done_once(&self, client: &Client) -> Attempt {
+        let token = &self.token;
+        let check = |table: Table, function: &str| {
+            let condition = format!("{function}(balance)");
+            json!({"ConditionCheck": {"TableName": table.0, "Key": key(token), "ConditionExpression": condition}})
+        };
+        let checks = [check(SAVINGS, "attribute_exists"), check(CHECKING, "attribute_not_exists")];
+        let checked = send(client, "TransactWriteItems", json!({"TransactItems": checks})).await;
+        let is_missed = checked.is_err_and(|failure| failure.says("ConditionalCheckFailed"));
+        require!(History, !is_missed, "a condition has missed {token}");
+        let counted = balances(client, &[(SAVINGS, token)]).await?;
+        require!(History, counted == [1], "{token} has taken effect {counted:?} times");
+        Ok(())
+    }
+}
+
+impl Transfers {
+    async fn pay(&self, client: &Client) -> Attempt {
+        client.chance.choose(&[CHECKING, SAVINGS]).maybe_split(client).await;
+        let transfer = Transfer::draw(client);
+        transfer.send(client).await?;
+        client.world.acknowledged_writes.update(|writes| writes + 1);
+        self.done.borrow_mut().push(transfer.clone());
+        transfer.check_done_once(client).await
+    }
+
+    /// Takes the newest transfer, which this member may not have seen yet, or sends an older one again.
+    async fn audit(&self, client: &Client) -> Attempt {
+        self.done.borrow_mut().retain(|done| elapsed() < done.began + REPEAT_AGE_MAX);
+        let Some(newest) = self.done.borrow().last().cloned() else { return Ok(()) };
+        if client.chance.one_in(2) {
+            return newest.check_done_once(client).await;
+        }
+        let older = client.chance.choose(&self.done.borrow());
+        older.send(client).await?;
+        older.check_done_once(client).await
+    }
 }
 
 async fn balances(client: &Client, accounts: &[(Table, &str)]) -> Attempt<Vec<i64>> {
@@ -71,9 +129,10 @@ impl Workload for Transfers {
 
     async fn work(&self, role: &str, client: &Client) -> Attempt {
         if role == "payer" {
-            transfer(client).await?
+            self.pay(client).await?;
         } else {
-            self.check(client).await?
+            self.audit(client).await?;
+            self.check(client).await?;
         }
         client.succeeded().await;
         Ok(())
