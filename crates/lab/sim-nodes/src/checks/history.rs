@@ -114,18 +114,22 @@ impl History {
         }
     }
 
-    /// Requires that a log has no value twice, and none before a write that was acknowledged before its own began.
+    /// Requires that a log has no value twice, and none before a write that was acknowledged or seen before its own began.
     pub(crate) fn check_order_in(&self, log: &str, values: &[Value]) {
-        let writes = self.writes.borrow();
+        let (writes, reads) = (self.writes.borrow(), self.reads.borrow());
         let mut by_value = BTreeMap::from_iter(writes.iter().map(|write| (write.value, write)));
         let mut latest: Option<&Write> = None;
         for value in values {
             let write = by_value.remove(&Some(*value));
             require!(History, write.is_some(), "{log} has {value} twice, or nobody has written it");
-            if let (Some(Write { outcome: Outcome::Done(ended), .. }), Some(earlier)) =
-                (write, latest)
-            {
-                require!(History, earlier.began < *ended, "{log} has {earlier:?} before {write:?}");
+            let acknowledged = match write {
+                Some(Write { outcome: Outcome::Done(ended), .. }) => Some(*ended),
+                _ => None,
+            };
+            let seen =
+                reads.iter().filter(|read| read.found == Some(*value)).map(|read| read.ended);
+            if let (Some(known), Some(earlier)) = (seen.chain(acknowledged).min(), latest) {
+                require!(History, earlier.began < known, "{log} has {earlier:?} before {write:?}");
             }
             latest = latest.into_iter().chain(write).max_by_key(|write| write.began);
         }

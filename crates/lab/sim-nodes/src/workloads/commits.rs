@@ -100,17 +100,26 @@ impl Commits {
             }
         };
         let names = kinds.iter().map(|kind| format!("{kind} {value}")).collect();
-        self.history.write_all(client, (names, value), request).await
+        let result = self.history.write_all(client, (names, value), request).await;
+        if matches!(result, Err(Failure::Unknown(_))) && kinds.contains(&"key") {
+            // As an application would, to learn the outcome. Unlike that of another part, this read resolves no intent.
+            client.move_on();
+            self.look_at(client, &format!("key {value}")).await?;
+        }
+        result
+    }
+
+    async fn look_at(&self, client: &Client, name: &str) -> Attempt {
+        let (kind, value) = name.split_once(' ').expect("a name has a kind");
+        let request =
+            async { Ok((read_part(client, kind, value).await?.map(|data| value_of(&data)), ())) };
+        self.history.read(client, name, request).await.map(drop)
     }
 
     /// Reads the parts of the newest commit, which may be under way.
     async fn look(&self, client: &Client) -> Attempt {
         for name in self.history.newest_names().iter().filter(|name| !name.starts_with("message")) {
-            let (kind, value) = name.split_once(' ').expect("a name has a kind");
-            let request = async {
-                Ok((read_part(client, kind, value).await?.map(|data| value_of(&data)), ()))
-            };
-            self.history.read(client, name, request).await?;
+            self.look_at(client, name).await?;
         }
         Ok(())
     }
@@ -132,9 +141,14 @@ impl Workload for Commits {
 
     async fn work(&self, role: &str, client: &Client) -> Attempt {
         if role == "reader" {
-            self.look(client).await?
+            self.look(client).await?;
         } else {
-            self.commit(client).await?
+            self.commit(client).await?;
+            // Another member must order the next commit behind this one, whose parts may still be under way.
+            if client.chance.one_in(2) {
+                client.move_on();
+                self.commit(client).await?;
+            }
         }
         client.succeeded().await;
         Ok(())
