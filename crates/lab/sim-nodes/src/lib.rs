@@ -27,6 +27,7 @@ mod cluster;
 mod episode;
 mod failure;
 mod faults;
+mod leaks;
 mod log;
 mod operator;
 mod payload;

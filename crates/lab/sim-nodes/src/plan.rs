@@ -29,6 +29,9 @@ pub(crate) const LONG_FAULT: Duration = Duration::from_secs(5);
 /// One in so many episodes has nothing but such a fault.
 const LONE_FAULT_ODDS: usize = 4;
 
+/// One in so many runs ends with the check for leaks.
+const LEAK_CHECK_ODDS: usize = 4;
+
 const DELAY_MAX: Duration = Duration::from_secs(3);
 
 /// The cluster of a run.
@@ -67,6 +70,8 @@ pub struct Plan {
     pub(crate) shape: Shape,
     pub(crate) workloads: Vec<WorkloadKind>,
     pub(crate) episodes: Vec<Episode>,
+    /// Whether the run ends by deleting all data, instead of losing a member.
+    pub(crate) checks_leaks: bool,
 }
 
 impl Plan {
@@ -79,7 +84,7 @@ impl Plan {
         let faults = chance.sample(FAULTS, 2 + chance.below(4));
         let procedures = chance.sample(PROCEDURES, 1 + chance.below(2));
         let episodes = (0..EPISODES).map(|_| draw_episode(&chance, &faults, &procedures)).collect();
-        Self { seed, shape, workloads, episodes }
+        Self { seed, shape, workloads, episodes, checks_leaks: chance.one_in(LEAK_CHECK_ODDS) }
     }
 
     /// The names of all workloads, faults and procedures.
@@ -189,6 +194,9 @@ impl fmt::Display for Plan {
         write!(formatter, "workloads: {}", workloads.join(", "))?;
         for (number, episode) in (1..).zip(&self.episodes) {
             write!(formatter, "\nepisode {number}: {episode}")?;
+        }
+        if self.checks_leaks {
+            write!(formatter, "\nat the end, all data is deleted")?;
         }
         Ok(())
     }

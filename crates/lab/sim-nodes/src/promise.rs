@@ -17,6 +17,8 @@ pub(crate) enum Promise {
     Healing,
     /// No node ends without a fault that explains it.
     NoCrash,
+    /// Deleted data leaves no chunks, and hardly any records.
+    NoLeak,
 }
 
 /// Ends the run unless a condition holds.

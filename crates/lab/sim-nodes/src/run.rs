@@ -2,12 +2,14 @@
 
 use crate::chance::Chance;
 use crate::clients::Client;
+use crate::leaks::{self, Records};
 use crate::operator::Operator;
 use crate::plan::Plan;
 use crate::promise::Promise;
 use crate::session::Sessions;
 use crate::world::World;
 use crate::{episode, log};
+use futures::future::OptionFuture;
 use std::fmt;
 use std::rc::Rc;
 use std::time::Duration;
@@ -70,6 +72,8 @@ async fn carry_out(plan: &Plan) -> Summary {
     let world = World::new(plan.seed, plan.shape.clone());
     let operator = Rc::new(Operator::new(&world));
     spawn_local(Rc::clone(&operator).supervise());
+    let first_records =
+        OptionFuture::from(plan.checks_leaks.then(|| Records::of_new_cluster(&operator))).await;
     let sessions = Sessions::start(&world, &plan.workloads);
 
     let mut faults = 0;
@@ -93,8 +97,12 @@ async fn carry_out(plan: &Plan) -> Summary {
     sessions.stop();
     check_at_every_member(&world).await;
     operator.verify_replicas().await;
-    lose_power_and_a_member(&operator, &world.chance).await;
-    check_at_every_member(&world).await;
+    if let Some(first_records) = &first_records {
+        leaks::check(&operator, first_records).await;
+    } else {
+        lose_power_and_a_member(&operator, &world.chance).await;
+        check_at_every_member(&world).await;
+    }
 
     let acknowledged_writes = world.acknowledged_writes.get();
     Summary { duration: elapsed(), faults, acknowledged_writes, trace: trace() }

@@ -92,6 +92,11 @@ impl World {
         Node::new(&format!("n{}", self.machines_added.get()), hardware, flags)
     }
 
+    /// Including the founders.
+    pub(crate) fn machines_added(&self) -> usize {
+        self.machines_added.get()
+    }
+
     pub(crate) fn members(&self) -> Vec<Rc<Node>> {
         self.members.borrow().clone()
     }

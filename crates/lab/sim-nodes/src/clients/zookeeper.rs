@@ -7,8 +7,8 @@ use bytes::Bytes;
 use std::cell::{Cell, RefCell};
 use std::time::Duration;
 use synod_zookeeper_rules::wire::{
-    Acl, ConnectRequest, ConnectResponse, Create, DataAndStat, ErrorCode, Field, Path, Request,
-    RequestHead, ResponseHead, Text, WatchedPath, frame, read_all,
+    Acl, ConnectRequest, ConnectResponse, Create, DataAndStat, ErrorCode, Field, Path, PathVersion,
+    Request, RequestHead, ResponseHead, Text, WatchedPath, frame, read_all,
 };
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -18,6 +18,8 @@ pub(crate) const SESSION_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// The error of a handshake whose session has ended.
 pub(crate) const EXPIRED: &str = "the session has expired";
+
+pub(crate) const ANY_VERSION: i32 = -1;
 
 /// The errors after which ZooKeeper's clients know that nothing was done.
 const REFUSALS: [ErrorCode; 4] =
@@ -142,15 +144,24 @@ pub(crate) async fn get(client: &Client, path: &str) -> Attempt<Option<DataAndSt
     }
 }
 
-/// The names and the data of a znode's children.
-pub(crate) async fn read_children(client: &Client, path: &str) -> Attempt<Vec<(String, Bytes)>> {
+pub(crate) async fn delete(client: &Client, path: &str) -> Attempt {
+    let delete = PathVersion { path: path.into(), version: ANY_VERSION };
+    send(client, &Request::Delete(delete)).await.map(drop)
+}
+
+pub(crate) async fn children(client: &Client, path: &str) -> Attempt<Vec<String>> {
     sync(client).await?;
     let request = Request::GetChildren(WatchedPath { path: path.into(), watch: false });
-    let mut children = Vec::new();
-    for name in parse::<Vec<Text>>(&send(client, &request).await?) {
-        let name = String::from_utf8_lossy(&name.0).into_owned();
+    let names = parse::<Vec<Text>>(&send(client, &request).await?);
+    Ok(names.iter().map(|name| String::from_utf8_lossy(&name.0).into_owned()).collect())
+}
+
+/// The names and the data of a znode's children.
+pub(crate) async fn read_children(client: &Client, path: &str) -> Attempt<Vec<(String, Bytes)>> {
+    let mut all = Vec::new();
+    for name in children(client, path).await? {
         let found = get(client, &format!("{path}/{name}")).await?;
-        children.extend(found.map(|found| (name, found.data.unwrap_or_default())));
+        all.extend(found.map(|found| (name, found.data.unwrap_or_default())));
     }
-    Ok(children)
+    Ok(all)
 }

@@ -4,18 +4,17 @@ use super::Workload;
 use super::leases::least_true_time;
 use super::registers::Store;
 use crate::clients::Client;
-use crate::clients::zookeeper::{self, EXPIRED, SESSION_TIMEOUT};
+use crate::clients::zookeeper::{self, ANY_VERSION, EXPIRED, SESSION_TIMEOUT};
 use crate::failure::{Attempt, expect, tolerate};
 use async_trait::async_trait;
 use bytes::Bytes;
 use std::time::Duration;
 use synod_sim_os::elapsed;
-use synod_zookeeper_rules::wire::{PathVersion, Request, SetData};
+use synod_zookeeper_rules::wire::{Request, SetData};
 use tokio::time::sleep;
 
 const REGISTERS: &str = "/registers";
 const EPHEMERALS: &str = "/ephemerals";
-const ANY_VERSION: i32 = -1;
 
 pub(super) struct Znodes;
 
@@ -63,8 +62,7 @@ impl Store for Znodes {
     }
 
     async fn delete(&self, client: &Client, name: &str) -> Attempt {
-        let delete = PathVersion { path: path_of(name).as_str().into(), version: ANY_VERSION };
-        zookeeper::send(client, &Request::Delete(delete)).await.map(drop)
+        zookeeper::delete(client, &path_of(name)).await
     }
 
     async fn read_all(&self, client: &Client) -> Attempt<Vec<(String, Bytes)>> {
