@@ -20,6 +20,9 @@ pub(crate) const DYNAMODB_PORT: u16 = 8000;
 
 pub(crate) const DATA_DIRECTORY: &str = "/data";
 
+/// It runs consensus and the links to other members.
+pub(crate) const CORE_THREAD: &str = "synod-core";
+
 const PORTS: [(&str, u16); 6] = [
     ("client", CLIENT_PORT),
     ("peer", PEER_PORT),
@@ -136,7 +139,7 @@ impl Node {
         }
     }
 
-    pub(crate) fn with_process(&self, work: fn(&Process<Result<(), Failed>>)) {
+    pub(crate) fn with_process(&self, work: impl Fn(&Process<Result<(), Failed>>)) {
         self.running.borrow().iter().for_each(|running| work(&running.process));
     }
 

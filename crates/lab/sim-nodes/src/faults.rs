@@ -1,7 +1,7 @@
 //! The faults. Each is a function that begins it, waits in [`Scene::last`], and ends it.
 
 use crate::chance::Chance;
-use crate::cluster::{DATA_DIRECTORY, Node, PEER_PORT};
+use crate::cluster::{CORE_THREAD, DATA_DIRECTORY, Node, PEER_PORT};
 use crate::operator::{await_finding, await_leaders_everywhere};
 use crate::session::Sessions;
 use crate::world::World;
@@ -21,6 +21,12 @@ const SECOND: Duration = Duration::from_secs(1);
 
 /// The starts of a crash loop. Each takes memory that a killed process never frees.
 const STARTS_MAX: u32 = 8;
+
+/// The threads that most requests pass. That of consensus is drawn most often: without it, a node leads in its own belief only.
+const THREADS: [&str; 6] =
+    [CORE_THREAD, CORE_THREAD, CORE_THREAD, "synod-apply", "synod-files", "tokio-rt-worker"];
+
+const WAKING: Stalls = Stalls { one_in: 2, longest: Duration::from_millis(20) };
 
 /// How a node may end while its disk fails or is full, also during its start.
 const DISK_EXITS: [Exit; 2] = [Exit::Disk, Exit::CannotStart];
@@ -47,13 +53,14 @@ pub(crate) const FAULTS: &[Fault] = &[
     fault!(kill, spares_majority: true),
     fault!(crash_loop, spares_majority: true),
     fault!(pause, spares_majority: true),
+    fault!(paused_threads, spares_majority: false),
     fault!(stalled_threads, spares_majority: false),
     fault!(power_cut, spares_majority: true),
     fault!(blackout, spares_majority: false),
     fault!(cut_links, spares_majority: true),
     fault!(flapping_links, spares_majority: false),
     fault!(slow_links, spares_majority: true),
-    fault!(narrow_links, spares_majority: false),
+    fault!(narrow_links, spares_majority: true),
     fault!(reset_connections, spares_majority: false),
     fault!(forgotten_connections, spares_majority: false),
     fault!(delayed_connections, spares_majority: false),
@@ -107,6 +114,14 @@ impl Scene<'_> {
             () = forever => {}
             () = self.last() => {}
         }
+    }
+
+    /// Ends a pause. The victim's threads get going one by one, as after a migration or after swapping.
+    async fn resume(&self) {
+        self.victim.machine.set_stalls(Some(WAKING));
+        self.victim.with_process(Process::resume);
+        sleep(WAKING.longest).await;
+        self.victim.machine.set_stalls(self.world.shape.stalls);
     }
 
     fn others(&self) -> Vec<Rc<Node>> {
@@ -185,7 +200,19 @@ async fn crash_loop(scene: &Scene<'_>) {
 async fn pause(scene: &Scene<'_>) {
     scene.victim.with_process(Process::pause);
     scene.last_in_silence().await;
-    scene.victim.with_process(Process::resume);
+    scene.resume().await;
+}
+
+/// One kind of the victim's threads stops. The others go on with what they know.
+async fn paused_threads(scene: &Scene<'_>) {
+    let name = scene.chance.choose(&THREADS);
+    info!("{name} is paused");
+    if name != CORE_THREAD {
+        scene.world.has_delayed_requests.set(true);
+    }
+    scene.victim.with_process(|process| process.pause_threads(name));
+    scene.last().await;
+    scene.resume().await;
 }
 
 /// Single threads of one or all members sleep in the middle of their work.
@@ -196,7 +223,7 @@ async fn stalled_threads(scene: &Scene<'_>) {
     let nodes = scene.chance.choose(&[vec![Rc::clone(&scene.victim)], scene.world.members()]);
     nodes.iter().for_each(|node| node.machine.set_stalls(Some(Stalls { one_in, longest })));
     scene.last().await;
-    nodes.iter().for_each(|node| node.machine.set_stalls(None));
+    nodes.iter().for_each(|node| node.machine.set_stalls(scene.world.shape.stalls));
 }
 
 async fn power_cut(scene: &Scene<'_>) {

@@ -6,6 +6,7 @@ use crate::procedures::{PROCEDURES, Procedure};
 use crate::workloads::{WORKLOADS, WorkloadKind};
 use std::fmt;
 use std::time::Duration;
+use synod_sim_os::Stalls;
 
 /// A run has about half of these lines, with one flag of each. Small limits make rare work frequent.
 const LIMITS: &[&[&str]] = &[
@@ -20,9 +21,18 @@ const LIMITS: &[&[&str]] = &[
     &["--apply-threads=1", "--apply-threads=2"],
 ];
 
+/// How busy the machines are, all the time. Computing takes no time here, so without stalls many races would always end alike.
+const LOADS: [Option<Stalls>; 4] = [
+    None,
+    Some(Stalls { one_in: 20, longest: Duration::from_millis(2) }),
+    Some(Stalls { one_in: 100, longest: Duration::from_millis(100) }),
+    Some(Stalls { one_in: 200, longest: Duration::from_millis(300) }),
+];
+
 const SERVICES_MIN: usize = 3;
 const EPISODES: usize = 12;
-const FAULT_MILLISECONDS: [u64; 5] = [100, 500, 2_000, 5_000, 15_000];
+/// A fault lasts between one of these and twice that.
+const FAULT_MILLISECONDS: [u64; 5] = [50, 400, 1_500, 2_500, 8_000];
 /// From this length on, clients must succeed during a fault that leaves a majority able.
 pub(crate) const LONG_FAULT: Duration = Duration::from_secs(5);
 
@@ -40,6 +50,8 @@ pub(crate) struct Shape {
     pub(crate) size: usize,
     pub(crate) cores: usize,
     pub(crate) flags: Vec<String>,
+    /// Those of each machine while no fault changes them.
+    pub(crate) stalls: Option<Stalls>,
 }
 
 /// A fault or a procedure at its time.
@@ -129,9 +141,11 @@ fn draw_shape(chance: &Chance) -> Shape {
     let mut flags = vec!["--test-cluster", "--bcrypt-cost=4", consensus, memory];
     flags.extend(LIMITS.iter().filter(|_| chance.one_in(2)).map(|line| chance.choose(line)));
     Shape {
-        size: chance.choose(&[1, 3, 3, 3, 3, 3, 3, 5]),
+        // Five nodes take more than twice the time of three.
+        size: if chance.one_in(5) { chance.choose(&[1, 1, 5]) } else { 3 },
         cores: chance.choose(&[2, 2, 4]),
         flags: flags.into_iter().map(str::to_owned).collect(),
+        stalls: chance.choose(&LOADS),
     }
 }
 
@@ -148,7 +162,8 @@ fn draw_workloads(chance: &Chance) -> Vec<WorkloadKind> {
 }
 
 fn draw_step<T>(chance: &Chance, part: T) -> Step<T> {
-    let duration = Duration::from_millis(chance.choose(&FAULT_MILLISECONDS));
+    let shortest = Duration::from_millis(chance.choose(&FAULT_MILLISECONDS));
+    let duration = shortest + chance.up_to(shortest);
     Step { part, seed: chance.draw(), delay: chance.up_to(DELAY_MAX), duration }
 }
 
@@ -176,7 +191,7 @@ impl fmt::Display for Episode {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut steps = Vec::from_iter(self.awaits_health.then(|| "once healthy".to_owned()));
         for Step { part, delay, duration, .. } in &self.faults {
-            steps.push(format!("{} after {delay:.1?} for {duration:?}", part.name));
+            steps.push(format!("{} after {delay:.1?} for {duration:.1?}", part.name));
         }
         steps.extend(
             self.procedure.map(|step| format!("{} after {:.1?}", step.part.name, step.delay)),
@@ -187,9 +202,11 @@ impl fmt::Display for Episode {
 
 impl fmt::Display for Plan {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Shape { size, cores, flags } = &self.shape;
+        let Shape { size, cores, flags, stalls } = &self.shape;
         let (seed, flags) = (self.seed, flags.join(" "));
-        writeln!(formatter, "seed {seed}: {size} nodes with {cores} cores, {flags}")?;
+        let load =
+            stalls.map_or("idle".to_owned(), |it| format!("stalls of up to {:?}", it.longest));
+        writeln!(formatter, "seed {seed}: {size} nodes with {cores} cores, {load}, {flags}")?;
         let workloads: Vec<_> = self.workloads.iter().map(|workload| workload.name).collect();
         write!(formatter, "workloads: {}", workloads.join(", "))?;
         for (number, episode) in (1..).zip(&self.episodes) {

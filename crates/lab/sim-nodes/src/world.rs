@@ -89,7 +89,9 @@ impl World {
             Hardware { cores: self.shape.cores, clock_drift_ppm: drift, ..Hardware::default() };
         let mut flags = self.shape.flags.clone();
         flags.push(format!("--saga-urls={}", sagas::service_url(self)));
-        Node::new(&format!("n{}", self.machines_added.get()), hardware, flags)
+        let node = Node::new(&format!("n{}", self.machines_added.get()), hardware, flags);
+        node.machine.set_stalls(self.shape.stalls);
+        node
     }
 
     /// Including the founders.

@@ -1,7 +1,7 @@
 //! What a scripted test does to its cluster.
 
 use super::{Member, Nodes, eventually};
-use crate::cluster::{Node, initial_cluster};
+use crate::cluster::{CORE_THREAD, Node, initial_cluster};
 use futures::future::join_all;
 use std::cell::Cell;
 use std::fmt::Debug;
@@ -16,9 +16,6 @@ use synod_sim_os::{Hardware, Process};
 use tokio::task::spawn_local;
 use tokio::time::sleep;
 use tracing::info;
-
-/// It runs consensus and the links to other members.
-const CORE_THREAD: &str = "synod-core";
 
 /// Longer than any test.
 const HOLD: Duration = Duration::from_hours(1);

@@ -53,7 +53,7 @@ impl Watches {
 #[async_trait(?Send)]
 impl Workload for Watches {
     fn roles(&self) -> &'static [&'static str] {
-        &["writer", "writer", "watcher", "watcher"]
+        &["writer", "writer", "watcher", "watcher", "watcher", "watcher"]
     }
 
     async fn work(&self, role: &str, client: &Client) -> Attempt {
