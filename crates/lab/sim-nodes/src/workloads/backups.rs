@@ -16,12 +16,15 @@ use synod_api::synod::backup::v1::{
 use synod_sim_os::Hardware;
 use tokio::time::sleep;
 
-const BUCKET: Bucket = Bucket("backups");
+pub(crate) const BUCKET: Bucket = Bucket("backups");
 const EVERY: Duration = Duration::from_secs(10);
 const KEEP: Duration = Duration::from_hours(1);
 
 /// A failed maintenance is retried after an eighth of this. Until then, health reports it.
 const VERIFY_EVERY: Duration = Duration::from_mins(4);
+
+/// Both its id and its secret.
+pub(crate) const ACCESS_KEY: &str = "any";
 
 pub(crate) const RECOVERY_KEY: [u8; 32] = [7; 32];
 
@@ -51,8 +54,8 @@ impl Workload for Backups {
             endpoint: self.store.url(S3_PORT),
             region: "us-east-1".into(),
             bucket: BUCKET.0.into(),
-            access_key_id: "any".into(),
-            secret_access_key: "any".into(),
+            access_key_id: ACCESS_KEY.into(),
+            secret_access_key: ACCESS_KEY.into(),
             ..BackupStore::default()
         };
         let (every_ms, keep_ms) = (EVERY.as_millis() as u64, KEEP.as_millis() as u64);
