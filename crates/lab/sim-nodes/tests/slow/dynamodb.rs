@@ -4,7 +4,7 @@ use futures::future::join_all;
 use http::{Request, StatusCode};
 use serde_json::{Value, json};
 use std::time::Duration;
-use synod_access::{Failure, Refused};
+use synod_access::{Backend, Failure, Refused};
 use synod_node::HostFault;
 use synod_sim_nodes::scripted::{Cluster, Nodes};
 use synod_table_rules::limits::TABLES_TOGETHER_MAX;
@@ -196,6 +196,36 @@ fn a_token_commits_once_across_a_change_of_leader_and_is_free_after_a_year() {
         fixture.cluster.step_time(YEAR).await;
         fixture.transact(2, &other).await.unwrap();
         assert_eq!(fixture.balances().await, [70, 30]);
+    });
+}
+
+#[test]
+fn a_token_outlasts_a_jump_of_all_clocks() {
+    Nodes::DEFAULT.run(async |cluster| {
+        // Nodes that have just started let no token expire.
+        cluster.step_time(Duration::from_hours(1)).await;
+        let fixture = Fixture::start(cluster).await;
+        let first = with_token(transfer(10), "token");
+        fixture.transact(0, &first).await.unwrap();
+
+        let clock = &fixture.cluster.client().handle().environment().clock;
+        for jump in [Duration::from_mins(30), YEAR] {
+            let before_ms = clock.now_ms();
+            for member in fixture.cluster.members() {
+                member.machine().set_wall_offset_ms(jump.as_millis() as i64);
+            }
+            // While the members notice the jump, and after their sweeps.
+            for attempt in 0..30 {
+                _ = fixture.transact(attempt % 3, &first).await;
+                sleep(Duration::from_millis(500)).await;
+            }
+            assert!(
+                clock.now_ms() - before_ms > jump.as_millis() as u64 / 2,
+                "the time has jumped"
+            );
+        }
+        fixture.transact(2, &first).await.unwrap();
+        assert_eq!(fixture.balances().await, [90, 10]);
     });
 }
 

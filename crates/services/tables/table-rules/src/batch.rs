@@ -126,7 +126,7 @@ fn decide(
     required_rights: u64,
     batch: &[Arc<Routed>],
 ) -> Decided {
-    let now_ms = cluster.now_ms();
+    let (now_ms, token_time) = (cluster.now_ms(), cluster.token_time());
     let mut rights = u64::MAX;
     let mut results = Vec::new();
     for routed in batch {
@@ -137,7 +137,7 @@ fn decide(
             Err(Error::Deferred)
         } else {
             rights = rights.min(transaction.rights);
-            transaction.apply(&mut drafts, |write| routed.position_of(write), now_ms)
+            transaction.apply(&mut drafts, |write| routed.position_of(write), now_ms, token_time)
         };
         results.push(result);
     }

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use synod_catalog::ServiceGroups;
+use synod_clock::ConfirmedTime;
 use synod_consensus::GroupId;
 use synod_items::codec::Field;
 use synod_mvcc::{Part, Reader, RightsCheck, TransactionId};
@@ -27,6 +28,15 @@ pub trait Cluster: Send + Sync {
 
     /// The cluster time, in milliseconds since 1970.
     fn now_ms(&self) -> u64;
+
+    /// The same for a record that expires. A node that has just started first compares its clock with the others.
+    fn stamp_ms(&self) -> BoxFuture<'_, u64>;
+
+    /// The time by which records expire; `None` while the cluster time is in doubt.
+    fn confirmed_time(&self) -> Option<ConfirmedTime>;
+
+    /// The same for tokens. They last only minutes, so it is also `None` for that long after any jump, and after the node's start.
+    fn token_time(&self) -> Option<ConfirmedTime>;
 
     /// A random number.
     fn draw(&self) -> u64;

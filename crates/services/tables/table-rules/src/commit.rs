@@ -33,7 +33,10 @@ impl Session<'_> {
     ///
     /// Without a token, an unknown outcome ends the call, because a retry could apply the writes twice.
     pub async fn write(self, writes: &[ItemWrite], token: Option<&str>) -> Result<Vec<Written>> {
-        let token = token.map(|name| (name, self.cluster.now_ms()));
+        let token = match token {
+            Some(name) => Some((name, self.cluster.stamp_ms().await)),
+            None => None,
+        };
         let is_in_doubt = &AtomicBool::new(false);
         let attempt = || async move {
             let result = self.try_write(writes, token).await;
@@ -116,7 +119,7 @@ impl Session<'_> {
         let Some((key, token)) = &transaction.token else { return Ok(false) };
         let (_, mut found): Values = self.ask(group, Request::Get(vec![key.clone()])).await?;
         let earlier = found.pop().flatten().map(|record| Token::decode(record.value));
-        token.has_committed(earlier.transpose()?)
+        token.has_committed(earlier.transpose()?, self.cluster.token_time())
     }
 
     /// Has the leader of the group with the lowest id commit a transaction over several groups.
@@ -146,7 +149,7 @@ impl Session<'_> {
             let Ok(state) = self.cluster.state(group) else { continue };
             let earlier = stored(&state, key)?.map(|record| Token::decode(record.value));
             // Only the error for a reused token matters here. The group of the first item recognizes a retry.
-            token.has_committed(earlier.transpose()?)?;
+            token.has_committed(earlier.transpose()?, self.cluster.token_time())?;
         }
         Ok(())
     }
@@ -176,7 +179,8 @@ impl Session<'_> {
         drafts: &mut [Draft],
     ) -> Result<Vec<Written>> {
         let positions = located.draft_positions(drafts);
-        transaction.apply(drafts, |write| positions[write], self.cluster.now_ms())
+        let (now_ms, token_time) = (self.cluster.now_ms(), self.cluster.token_time());
+        transaction.apply(drafts, |write| positions[write], now_ms, token_time)
     }
 
     pub(crate) fn parts_of(self, drafts: Vec<Draft>) -> BTreeMap<GroupId, Part> {

@@ -90,16 +90,12 @@ fn next_expiry(
 
 impl Sweeper {
     /// Returns whether more work is waiting. Nothing expires while the cluster time is not confirmed.
-    pub async fn step(
-        &mut self,
-        session: Session<'_>,
-        group: GroupId,
-        time: Option<ConfirmedTime>,
-    ) -> Result<bool> {
+    pub async fn step(&mut self, session: Session<'_>, group: GroupId) -> Result<bool> {
+        let time = session.cluster.confirmed_time();
         let (state, second) = (session.state(group)?, session.cluster.elapsed().as_secs());
+        let tokens_due = session.cluster.token_time().filter(|it| self.are_tokens_due(it.now_ms()));
         let is_idle = |time: ConfirmedTime| {
-            self.idle.as_ref().is_some_and(|idle| idle.lasts(&state, time))
-                && !self.are_tokens_due(time.now_ms())
+            self.idle.as_ref().is_some_and(|idle| idle.lasts(&state, time)) && tokens_due.is_none()
         };
         if time.is_some_and(is_idle) {
             return Ok(false);
@@ -144,13 +140,13 @@ impl Sweeper {
             }
         }
         let tokens = layout::with_prefix(&[TOKEN]);
-        if self.are_tokens_due(now_ms) {
+        if let Some(time) = tokens_due {
             let (keys, state) = (
                 passes.remove(&tokens.start).unwrap_or(tokens.start.clone())..tokens.end.clone(),
                 session.state(group)?,
             );
             let (draft, next) =
-                session.offload(move || expired_tokens(&state, group, keys, now_ms)).await?;
+                session.offload(move || expired_tokens(&state, group, keys, time)).await?;
             draft.propose(session).await?;
             if next < tokens.end {
                 _ = self.passes.insert(tokens.start, next)
@@ -241,11 +237,11 @@ fn expired_tokens(
     state: &Reader,
     group: GroupId,
     keys: Range<Bytes>,
-    now_ms: u64,
+    time: ConfirmedTime,
 ) -> Result<(Draft, Bytes)> {
     let ((tokens, next), mut draft) = (first_keys(state, keys)?, Draft::on(group, state));
     for token in tokens {
-        if !Token::decode(token.value.clone())?.is_valid_at(now_ms) {
+        if Token::decode(token.value.clone())?.has_expired(time) {
             draft.set(token.key.clone(), None);
             draft.reads.insert(token.key.clone(), Some(token.into()));
         }

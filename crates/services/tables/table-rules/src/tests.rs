@@ -1,9 +1,10 @@
-use crate::limits::TOKEN_AGE_MS_MAX;
+use crate::limits::{TOKEN_AGE_MS_MAX, TOKEN_LIFETIME_MS};
 use crate::token::Token;
 use crate::{
     Action, Attribute, Entry, Error, Hashes, IndexKind, KeySchema, Shard, Table, Transaction,
     layout,
 };
+use synod_clock::ConfirmedTime;
 use synod_consensus::GroupId;
 use synod_items::codec::Field;
 use synod_items::{Item, Placeholders, Scalar};
@@ -78,8 +79,23 @@ fn a_transaction_is_not_evaluated_once_the_token_of_its_retry_may_be_gone() {
     let began_ms = 1_000;
     let token = Token::new("order-42", &[], &table().place(&item).unwrap(), began_ms);
     let late = Transaction { writes: Vec::new(), token: Some(token), rights: 0 };
-    let result = late.apply(&mut [], |_| 0, began_ms + TOKEN_AGE_MS_MAX + 1);
+    let result = late.apply(&mut [], |_| 0, began_ms + TOKEN_AGE_MS_MAX + 1, None);
     assert_eq!(result, Err(Error::Unknown));
+}
+
+#[test]
+fn a_token_ages_only_by_time_that_is_confirmed_and_was_not_skipped() {
+    let item: Item = serde_json::from_str(r#"{"id": {"S": "42"}}"#).unwrap();
+    let token_at = |ms| Token::new("order-42", &[], &table().place(&item).unwrap(), ms).1;
+    let (stored_ms, jump_ms) = (1_000, 100 * TOKEN_LIFETIME_MS);
+    let is_repetition =
+        |ms, time| token_at(ms).has_committed(Some(token_at(stored_ms)), time).unwrap();
+    let after_jump = |ms| Some(ConfirmedTime::at(ms).with_gap(stored_ms, stored_ms + jump_ms));
+    let end_ms = stored_ms + jump_ms + TOKEN_LIFETIME_MS;
+    assert!(is_repetition(end_ms - 1, after_jump(end_ms - 1)));
+    assert!(is_repetition(end_ms, None));
+    assert!(!is_repetition(end_ms, after_jump(end_ms)));
+    assert!(!is_repetition(end_ms - 1, Some(ConfirmedTime::at(end_ms - 1))));
 }
 
 #[test]

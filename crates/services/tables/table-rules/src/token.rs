@@ -4,6 +4,7 @@ use crate::layout::{self, TOKEN};
 use crate::limits::{TOKEN_AGE_MS_MAX, TOKEN_LIFETIME_MS};
 use crate::{Error, ItemWrite, Result, version_of};
 use bytes::Bytes;
+use synod_clock::ConfirmedTime;
 use synod_items::codec::Field;
 use synod_items::fields;
 
@@ -43,9 +44,13 @@ impl Token {
         (key, token)
     }
 
-    /// Whether the record still counts at this time.
-    pub(crate) fn is_valid_at(&self, time_ms: u64) -> bool {
-        time_ms < self.time_ms + TOKEN_LIFETIME_MS
+    /// Whether its lifetime is over. Time that the clocks have skipped does not count.
+    pub(crate) fn has_expired(&self, time: ConfirmedTime) -> bool {
+        time.now_for_ms(self.time_ms) >= self.end_ms()
+    }
+
+    fn end_ms(&self) -> u64 {
+        self.time_ms + TOKEN_LIFETIME_MS
     }
 
     /// Whether its call began so long ago that a retry may have committed, and the record of that may be gone again.
@@ -54,9 +59,16 @@ impl Token {
     }
 
     /// Whether `stored`, the record under this token's key, shows that the transaction has committed before. Fails if it is the record
-    /// of another transaction.
-    pub(crate) fn has_committed(&self, stored: Option<Self>) -> Result<bool> {
-        match stored.filter(|earlier| earlier.is_valid_at(self.time_ms)) {
+    /// of another transaction. Without a [time](crate::Cluster::token_time), every record counts.
+    pub(crate) fn has_committed(
+        &self,
+        stored: Option<Self>,
+        time: Option<ConfirmedTime>,
+    ) -> Result<bool> {
+        let counts = |earlier: &Self| {
+            self.time_ms < earlier.end_ms() || !time.is_some_and(|time| earlier.has_expired(time))
+        };
+        match stored.filter(counts) {
             None => Ok(false),
             Some(earlier) if earlier.contents == self.contents => Ok(true),
             Some(_) => Err(Error::TokenReused),

@@ -6,6 +6,7 @@ use crate::token::Token;
 use crate::write::Write;
 use crate::{Action, Error, Reason, Result, Written};
 use bytes::Bytes;
+use synod_clock::ConfirmedTime;
 use synod_items::codec::Field;
 use synod_items::{ensure, fields};
 
@@ -30,6 +31,7 @@ impl Transaction {
         drafts: &mut [Draft],
         draft_of: impl Fn(usize) -> usize,
         now_ms: u64,
+        token_time: Option<ConfirmedTime>,
     ) -> Result<Vec<Written>> {
         if let Some((key, token)) = &self.token {
             if token.is_too_old(now_ms) {
@@ -39,7 +41,7 @@ impl Transaction {
                 draft.is_strict = true;
             }
             let record = drafts[draft_of(0)].record(key)?;
-            if token.has_committed(record)? {
+            if token.has_committed(record, token_time)? {
                 return Ok(Vec::new());
             }
         }

@@ -5,9 +5,11 @@ use crate::holds::Holds;
 use crate::limits::READERS_MAX;
 use crate::metrics::Counters;
 use crate::read_memory::ReadMemory;
+use crate::steadiness::Steadiness;
 use crate::workers::Queues;
 use bytes::Bytes;
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
@@ -16,6 +18,7 @@ use synod_access::{
     Peers, Refused,
 };
 use synod_catalog::ServiceGroups;
+use synod_clock::ConfirmedTime;
 use synod_consensus::GroupId;
 use synod_mvcc::{Commit, Part, Reader, RightsCheck, TransactionCommand, TransactionId};
 use synod_service::Leader;
@@ -57,6 +60,7 @@ pub(crate) struct Shared {
     /// One permit for each thread that reads ranges.
     readers: Semaphore,
     started: Instant,
+    steadiness: Mutex<Steadiness>,
 }
 
 /// The error of a failed write. It keeps "certainly not done" and "unknown" apart.
@@ -86,6 +90,8 @@ impl Node {
         let holds = Arc::new(Holds::default());
         let history_reader: Arc<dyn HistoryReader> = holds.clone();
         meta.environment().history_reader.install(Arc::downgrade(&history_reader));
+        let clock = &meta.environment().clock;
+        let steadiness = Mutex::new(Steadiness::new(clock.stepped(), clock.now_ms()));
         let shared = Shared {
             meta,
             finder: GroupFinder::new(access_control, &TABLES),
@@ -100,6 +106,7 @@ impl Node {
             records: RecordCache::default(),
             readers: Semaphore::new(READERS_MAX),
             started: Instant::now(),
+            steadiness,
         };
         Self { shared: Arc::new(shared), leader: None, memory: None }
     }
@@ -176,6 +183,23 @@ impl Cluster for Node {
 
     fn now_ms(&self) -> u64 {
         self.environment().clock.now_ms()
+    }
+
+    fn stamp_ms(&self) -> BoxFuture<'_, u64> {
+        Box::pin(self.environment().clock.stamp_ms())
+    }
+
+    fn confirmed_time(&self) -> Option<ConfirmedTime> {
+        self.environment().clock.confirmed()
+    }
+
+    fn token_time(&self) -> Option<ConfirmedTime> {
+        // Before the look, which then sees any jump that this time has.
+        let time = self.confirmed_time();
+        // The steps of tests count as time that has passed.
+        let monotonic = self.elapsed() + self.environment().clock.stepped();
+        let is_steady = self.shared.steadiness.lock().look(monotonic, self.now_ms());
+        time.filter(|_| is_steady)
     }
 
     fn draw(&self) -> u64 {

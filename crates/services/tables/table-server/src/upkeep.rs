@@ -70,8 +70,7 @@ async fn idle_until_change(
 async fn sweep(node: &Node, group: GroupId) {
     let mut sweeper = Sweeper::default();
     loop {
-        let time = node.environment().clock.confirmed();
-        let swept = sweeper.step(Session::of_node(node), group, time).await;
+        let swept = sweeper.step(Session::of_node(node), group).await;
         node.shared.counters.count_expired(std::mem::take(&mut sweeper.expired));
         let has_more_work = swept == Ok(true);
         idle(node, if has_more_work { SWEEP_PAUSE } else { IDLE_INTERVAL }).await;

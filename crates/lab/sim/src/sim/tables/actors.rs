@@ -5,7 +5,6 @@ use super::node::{Call, Shared};
 use bytes::Bytes;
 use futures::future::{FutureExt, LocalBoxFuture, join_all};
 use std::collections::{BTreeMap, BTreeSet};
-use synod_clock::ConfirmedTime;
 use synod_consensus::GroupId;
 use synod_items::codec::Field;
 use synod_items::{Edit, Item, Path, Scalar, Term, Update, Value};
@@ -73,8 +72,7 @@ async fn upkeep(shared: &Shared, group: GroupId) {
         _ = on_any_node(shared, async |session| {
             let (mut builder, mut sweeper) = (Builder::default(), Sweeper::default());
             for _ in 0..100 {
-                let time = ConfirmedTime::at(session.cluster.now_ms());
-                _ = sweeper.step(session, group, Some(time)).await;
+                _ = sweeper.step(session, group).await;
                 let results = builder.step(session, group).await?;
                 shared.pause(if results.is_empty() { 100 } else { 40 }).await;
                 results

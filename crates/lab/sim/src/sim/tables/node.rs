@@ -15,6 +15,7 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 use synod_catalog::ServiceGroups;
+use synod_clock::ConfirmedTime;
 use synod_consensus::GroupId;
 use synod_mvcc::{Part, Reader, Revision, RightsCheck, TransactionId};
 use synod_table_rules::{
@@ -151,6 +152,18 @@ impl Cluster for Node<'_> {
 
     fn now_ms(&self) -> u64 {
         self.shared.lock().now.0 / 1000
+    }
+
+    fn stamp_ms(&self) -> BoxFuture<'_, u64> {
+        Box::pin(async { self.now_ms() })
+    }
+
+    fn confirmed_time(&self) -> Option<ConfirmedTime> {
+        Some(ConfirmedTime::at(self.now_ms()))
+    }
+
+    fn token_time(&self) -> Option<ConfirmedTime> {
+        self.confirmed_time()
     }
 
     fn draw(&self) -> u64 {
