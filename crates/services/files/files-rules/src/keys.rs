@@ -132,6 +132,13 @@ pub(crate) fn receipt(until_ms: u64, request: [u8; 16]) -> Bytes {
     [RECEIPTS, &until_ms.to_be_bytes(), &request].concat().into()
 }
 
+/// The time in the key of a receipt.
+pub(crate) fn end_of_receipt(key: &[u8]) -> u64 {
+    u64::from_be_bytes(
+        *key[RECEIPTS.len()..].first_chunk().expect("the key of a receipt has a time"),
+    )
+}
+
 pub(crate) fn restore(backup: u64) -> Bytes {
     [RESTORES, &backup.to_be_bytes()].concat().into()
 }

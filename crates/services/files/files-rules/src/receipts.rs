@@ -18,24 +18,31 @@ pub struct Receipt {
     request: [u8; 16],
     gateway: u64,
     lifetime_ms: u64,
+    /// Whether only a retry can be the same request. Otherwise a later one may be another client's, so the age of the receipt matters.
+    has_id: bool,
 }
 
 impl Receipt {
     /// For a request that these texts identify, at the member with the id `gateway`.
     #[must_use]
     pub fn new(texts: &[&str], gateway: u64) -> Self {
-        Self { request: md5(texts.join("\0").as_bytes()), gateway, lifetime_ms: RECEIPT_MS }
+        let request = md5(texts.join("\0").as_bytes());
+        Self { request, gateway, lifetime_ms: RECEIPT_MS, has_id: false }
     }
 
-    /// The same for a change of a definition, which is kept longer.
+    /// The same for a change of a definition, which is kept longer. The texts must have the id of its request.
     #[must_use]
     pub fn of_definition(texts: &[&str], gateway: u64) -> Self {
-        Self { lifetime_ms: DEFINITION_RECEIPT_MS, ..Self::new(texts, gateway) }
+        Self { lifetime_ms: DEFINITION_RECEIPT_MS, has_id: true, ..Self::new(texts, gateway) }
     }
 
     /// For the replacement of an output by a job, at any member.
     pub(crate) fn of_output(output: &Path, job: &str) -> Self {
-        Self { lifetime_ms: OUTPUT_RECEIPT_MS, ..Self::new(&[&output.to_string(), job], 0) }
+        Self {
+            lifetime_ms: OUTPUT_RECEIPT_MS,
+            has_id: true,
+            ..Self::new(&[&output.to_string(), job], 0)
+        }
     }
 
     /// A receipt that identifies only this entry, and matches no retry.
@@ -44,6 +51,7 @@ impl Receipt {
             request: u128::from(now.write_id).to_le_bytes(),
             gateway: 0,
             lifetime_ms: RECEIPT_MS,
+            has_id: true,
         }
     }
 
@@ -92,6 +100,9 @@ impl State {
     }
 
     fn value_of(&self, receipt: Receipt, time_ms: u64) -> Result<Option<Bytes>, Error> {
+        if receipt.has_id {
+            return self.value_of_any_time(receipt);
+        }
         let own_ms = end_of(time_ms, receipt.lifetime_ms);
         // Its clock may be ahead.
         for end_ms in [own_ms + receipt.lifetime_ms, own_ms, own_ms - receipt.lifetime_ms] {
@@ -100,6 +111,20 @@ impl State {
             }
         }
         Ok(None)
+    }
+
+    /// Tries each time that has receipts, so no jump of the clocks hides one.
+    fn value_of_any_time(&self, receipt: Receipt) -> Result<Option<Bytes>, Error> {
+        let mut from_ms = 0;
+        loop {
+            let rest = keys::receipt(from_ms, [0; 16])..keys::receipt(u64::MAX, [0; 16]);
+            let Some(first) = self.page(rest.into(), 1)?.keys.pop() else { return Ok(None) };
+            let end_ms = keys::end_of_receipt(&first.key).next_multiple_of(receipt.lifetime_ms);
+            if let Some(found) = self.find(keys::receipt(end_ms, receipt.request))? {
+                return Ok(Some(found.value));
+            }
+            from_ms = end_ms + 1;
+        }
     }
 
     /// The command that deletes the next receipts whose time has passed; `None` if there are none.

@@ -7,7 +7,7 @@ use synod_files_rules::DefinitionKind::{Table, View};
 use synod_files_rules::DefinitionRefusal::{Absent, NotOwner, Taken, TooLarge};
 use synod_files_rules::limits::DEFINITION_BYTES_MAX;
 use synod_files_rules::{
-    Definition, DefinitionChange, DefinitionDraft, DefinitionRefusal, Receipt, Saved,
+    Definition, DefinitionChange, DefinitionDraft, DefinitionRefusal, Now, Receipt, Saved,
 };
 
 fn view(owner: &str, text: &str) -> Definition {
@@ -47,6 +47,26 @@ fn only_the_owner_and_administrators_change_a_definition() {
     let long = view("ann", &"x".repeat(DEFINITION_BYTES_MAX + 1));
     assert_eq!(change(group, "9", ann, Create(long)), Err(TooLarge));
     assert_eq!(group.state().definitions().count(), 0);
+}
+
+#[test]
+fn a_retry_is_recognized_wherever_the_clocks_have_jumped() {
+    const YEAR_MS: u64 = 365 * 24 * 3_600_000;
+    let mut group = Group::empty();
+    let years = [("earlier", 1), ("own", 2), ("later", 3)];
+    for (request, year) in years {
+        let receipt = Receipt::of_definition(&[request], 1);
+        let edit = |draft: &mut DefinitionDraft| draft.apply(Replace(view("ann", request)));
+        let at = |now| Now { time_ms: year * YEAR_MS, ..now };
+        group
+            .run(|state, now| state.change_definitions(edit, None, receipt, at(now)))
+            .unwrap()
+            .unwrap();
+    }
+    let gateway =
+        |request| group.state().gateway_of(Receipt::of_definition(&[request], 2), 2 * YEAR_MS);
+    assert_eq!(years.map(|(request, _)| gateway(request).unwrap()), [Some(1); 3]);
+    assert_eq!(gateway("other"), Ok(None));
 }
 
 #[test]
