@@ -2,9 +2,10 @@
 
 use crate::log::FAILED;
 use crate::{Plan, run};
-use clap::Parser;
 use clap::builder::PossibleValuesParser;
+use clap::{Parser, value_parser};
 use std::io::Read;
+use std::num::NonZeroUsize;
 use std::ops::Range;
 use std::process::{Command, ExitCode, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -28,20 +29,20 @@ const OWN_PROGRAM: &str = "/proc/self/exe";
 #[derive(Parser)]
 struct Arguments {
     /// Run this seed only, and print its plan
-    #[arg(long, conflicts_with = "seeds")]
+    #[arg(long, conflicts_with_all = ["seeds", "minutes", "failures", "jobs", "twice"])]
     seed: Option<u64>,
     /// Run the seeds from FROM up to, but not including, TO
     #[arg(long, value_name = "FROM..TO", default_value = "0..100", value_parser = parse_range)]
     seeds: Range<u64>,
     /// Begin no seed after this time
-    #[arg(long)]
+    #[arg(long, value_parser = value_parser!(u64).range(1..))]
     minutes: Option<u64>,
     /// Begin no seed after so many have failed
-    #[arg(long, value_name = "COUNT", default_value_t = 20)]
+    #[arg(long, value_name = "COUNT", default_value_t = 20, value_parser = value_parser!(u64).range(1..))]
     failures: u64,
     /// Runs at a time; each uses one core
-    #[arg(long, default_value_t = 1)]
-    jobs: usize,
+    #[arg(long, default_value = "1")]
+    jobs: NonZeroUsize,
     /// Run each seed twice, and fail if the traces differ
     #[arg(long)]
     twice: bool,
@@ -52,7 +53,13 @@ struct Arguments {
     #[arg(long, value_name = "PARTS", value_delimiter = ',', value_parser = part_names())]
     without: Vec<String>,
     /// With --seed: print the log of all machines to stderr, up to warn, info or debug
-    #[arg(long, value_name = "LEVEL", default_value = "off", requires = "seed")]
+    #[arg(
+        long,
+        value_name = "LEVEL",
+        default_value = "off",
+        requires = "seed",
+        conflicts_with = "seeds"
+    )]
     log: LevelFilter,
 }
 
@@ -61,9 +68,9 @@ fn part_names() -> PossibleValuesParser {
 }
 
 fn parse_range(text: &str) -> Result<Range<u64>, &'static str> {
-    let bounds =
+    let bounds: Option<Range<u64>> =
         text.split_once("..").and_then(|(from, to)| Some(from.parse().ok()?..to.parse().ok()?));
-    bounds.ok_or("write a range such as 0..100")
+    bounds.filter(|seeds| !seeds.is_empty()).ok_or("write a range with seeds in it, such as 0..100")
 }
 
 /// The program.
@@ -101,7 +108,9 @@ fn search(arguments: &Arguments) -> ExitCode {
             }
         }
     };
-    thread::scope(|scope| (0..arguments.jobs).for_each(|job| drop(scope.spawn(move || work(job)))));
+    thread::scope(|scope| {
+        (0..arguments.jobs.get()).for_each(|job| drop(scope.spawn(move || work(job))))
+    });
     let (runs, failures) = (runs.into_inner(), failures.into_inner());
     let per_hour = runs as f64 * 3600.0 / begun.elapsed().as_secs_f64();
     println!("{failures} of {runs} seeds have failed; {per_hour:.0} seeds an hour");
