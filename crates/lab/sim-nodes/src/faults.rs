@@ -369,7 +369,9 @@ fn files_below(path: &Path) -> io::Result<Vec<PathBuf>> {
 
 async fn wrong_clock(scene: &Scene<'_>) {
     let seconds = scene.chance.choose(&[2, 600, 2 * 86_400, 400 * 86_400]);
-    scene.victim.machine.set_wall_offset_ms(scene.chance.choose(&[-1000, 1000]) * seconds);
+    let seconds = scene.chance.choose(&[-1, 1]) * seconds;
+    info!("the clock is off by {seconds} s");
+    scene.victim.machine.set_wall_offset_ms(1000 * seconds);
     scene.last().await;
     scene.victim.machine.set_wall_offset_ms(0);
 }

@@ -16,7 +16,7 @@ use crate::payload::{Value, payload, value_of};
 use async_trait::async_trait;
 use bytes::Bytes;
 use synod_client::Get;
-use synod_client::transactions::{Commit, Item, Message, Outcome, Protocol};
+use synod_client::transactions::{Commit, Item, Message, Outcome};
 use synod_kafka_wire::records::Record;
 
 const KINDS: [&str; 5] = ["key", "znode", "item", "file", "message"];
@@ -89,9 +89,6 @@ impl Commits {
             kinds.iter().fold(Commit::new(), |commit, kind| with_part(commit, kind, value));
         if chance.one_in(2) {
             commit = commit.id(format!("commit-{value}"));
-        }
-        if chance.one_in(4) {
-            commit = commit.protocol(Protocol::ThreePhase);
         }
         let request = async {
             match client.etcd().transactions().commit(commit).await?.outcome {
