@@ -49,7 +49,7 @@ fn a_write_without_the_ownership_precondition_is_caught() {
 
 #[test]
 fn a_freeze_without_a_drain_is_caught() {
-    is_caught(TableFault::NoDrainAfterFreeze, 2);
+    is_caught(TableFault::NoDrainAfterFreeze, 10);
 }
 
 #[test]
