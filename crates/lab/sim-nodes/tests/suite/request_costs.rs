@@ -73,12 +73,13 @@ async fn count(cluster: &Cluster) -> Vec<(&'static str, Cost)> {
     cluster.elect_everywhere(0).await;
     sleep(Duration::from_secs(2)).await;
     vec![
+        // The uploads come first: the longer the nodes have run, the more their counts vary.
+        ("S3: put 16 KiB", Cost::of(cluster, async |number| s3.upload(number, 16).await).await),
+        ("S3: put 1 KiB", Cost::of(cluster, async |number| s3.upload(number, 1).await).await),
         ("etcd: put", Cost::of(cluster, async |number| etcd.put(number).await).await),
         ("etcd: get", Cost::of(cluster, async |number| etcd.get(number).await).await),
         ("Kafka: produce", Cost::of(cluster, async |_| kafka.produce().await).await),
         ("DynamoDB: put", Cost::of(cluster, async |number| dynamodb.put_item(number).await).await),
         ("DynamoDB: get", Cost::of(cluster, async |number| dynamodb.get_item(number).await).await),
-        ("S3: put 1 KiB", Cost::of(cluster, async |number| s3.upload(number, 1).await).await),
-        ("S3: put 16 KiB", Cost::of(cluster, async |number| s3.upload(number, 16).await).await),
     ]
 }

@@ -13,8 +13,8 @@ const COLUMNS: usize = 5;
 
 /// These requests open streams and fill caches.
 const WARM_UP_REQUESTS: usize = 16;
-/// Many more than the frontend lists as its slowest requests.
-const MEASURED_REQUESTS: usize = 51;
+/// Many more than the frontend lists as its slowest requests. Only about one in twenty meets no background work.
+const MEASURED_REQUESTS: usize = 150;
 
 /// The pause after a response. The last replica finishes in it, and no group counts as busy.
 const SETTLING: Duration = Duration::from_millis(25);
