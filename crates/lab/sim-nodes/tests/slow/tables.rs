@@ -312,6 +312,9 @@ fn the_builder_of_a_stalled_former_leader_adds_no_stale_index_entry() {
         fixture.put(&items(0..MANY, 1)).await;
         fixture.add_index(INDEX, IndexKind::Global).await;
         fixture.until_step(async || fixture.stored(BACKFILL_RECORDS).await > 0).await;
+        // A step that is already in the log ends, and the next one waits.
+        fixture.cluster.hold_proposals();
+        sleep(SECOND).await;
         assert!(fixture.stored(INDEX_ENTRIES).await < MANY, "the backfill is under way");
 
         fixture.cluster.stall().await;
