@@ -10,6 +10,7 @@
 
 use crate::handle::NodeHandle;
 use crate::limits::MEMBERS_CHECK_INTERVAL;
+use crate::tasks::Tasks;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use synod_catalog::Reach;
@@ -42,7 +43,7 @@ pub(crate) async fn pass_on_leaderships(node: NodeHandle) {
                 transfers.spawn(transfer(node.clone(), group, successor));
             }
         }
-        transfers.join_all().await;
+        transfers.results().await;
     }
 }
 

@@ -56,6 +56,7 @@ mod roster;
 mod services;
 mod start;
 mod streams;
+mod tasks;
 mod time;
 mod transactions;
 mod upgrade;

@@ -3,6 +3,7 @@
 use crate::handle::NodeHandle;
 use crate::key_spaces::Question;
 use crate::limits::{ANSWER_TIMEOUT, MEMBERS_STEP_INTERVAL, RIGHTS_CHECK_INTERVAL};
+use crate::tasks::Tasks;
 use synod_access::{Backend, Context, Failure, Refused, Unknown};
 use synod_auth::{Caller, Change, Realm};
 use synod_consensus::GroupId;
@@ -48,7 +49,7 @@ impl NodeHandle {
         for group in data.into_iter().map(|it| it.id) {
             data_groups.spawn(self.clone().require_at_hosts(group, version));
         }
-        data_groups.join_all().await.into_iter().collect()
+        data_groups.results().await.into_iter().collect()
     }
 
     /// Tries the hosts of a group until one succeeds. The caller limits the time.

@@ -10,6 +10,7 @@ use super::message::{Exchange, Hash, Outcome, Request, Slice, call};
 use super::verdict::{DISPUTED, Verdict, dispute, judge};
 use crate::handle::NodeHandle;
 use crate::limits::ANSWER_TIMEOUT;
+use crate::tasks::Tasks;
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
@@ -125,7 +126,7 @@ impl NodeHandle {
                 io::Result::Ok((store, exchange))
             });
         }
-        let prepared = preparing.join_all().await;
+        let prepared = preparing.results().await;
         self.host()
             .propose(&Context::new(GroupId(slice.group)), &Command::Checkpoint { id })
             .await?;
@@ -136,7 +137,7 @@ impl NodeHandle {
                 exchange.response(HASH_TIMEOUT).await.map(|hash| (store, hash))
             });
         }
-        Ok(hashing.join_all().await.into_iter().flatten().collect())
+        Ok(hashing.results().await.into_iter().flatten().collect())
     }
 
     async fn order_quarantine(&self, store: StoreId, slice: &Slice) {

@@ -10,6 +10,7 @@ use super::message::{Digests, Point, Request, call};
 use super::verdict::{DISPUTED, Verdict, dispute, judge};
 use crate::handle::NodeHandle;
 use crate::limits::{ANSWER_TIMEOUT, MEMBERS_CHECK_INTERVAL};
+use crate::tasks::Tasks;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use synod_access::Context;
@@ -163,7 +164,7 @@ impl NodeHandle {
                 call::<Digests>(self.clone(), voter, Request::Digests(asked), ANSWER_TIMEOUT);
             calls.spawn(async move { (voter, response.await.unwrap_or_default()) });
         }
-        for (voter, response) in calls.join_all().await {
+        for (voter, response) in calls.results().await {
             for Point { group, index, digest } in response.points {
                 if let Some(digests) = responses.get_mut(&(GroupId(group), LogIndex(index))) {
                     digests.insert(voter, digest);
@@ -176,7 +177,7 @@ impl NodeHandle {
     pub(super) async fn own_digests(&self, asked: Digests) -> Digests {
         let lookups: JoinSet<_> =
             asked.points.into_iter().map(|point| self.clone().own_digest(point)).collect();
-        Digests { points: lookups.join_all().await.into_iter().flatten().collect() }
+        Digests { points: lookups.results().await.into_iter().flatten().collect() }
     }
 
     /// Returns `None` if this member cannot tell.

@@ -7,6 +7,7 @@ use crate::handle::NodeHandle;
 use crate::limits::{ANSWER_TIMEOUT, MOVING_CHECK_INTERVAL, PORT_RELEASE_TIMEOUT};
 use crate::members::unreadable;
 use crate::roster::host_port;
+use crate::tasks::Tasks;
 use std::io::ErrorKind;
 use synod_access::Failure;
 use synod_catalog::KeySpaceRefusal;
@@ -35,7 +36,7 @@ impl NodeHandle {
             asked.spawn(async move { node.finds_port_in_use(store, port).await.then_some(store) });
         }
         asked
-            .join_all()
+            .results()
             .await
             .into_iter()
             .flatten()

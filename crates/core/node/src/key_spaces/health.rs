@@ -6,6 +6,7 @@ use crate::alarms::read_alarms;
 use crate::handle::NodeHandle;
 use crate::limits::{REPORT_TIMEOUT, REPORTS_VALID_FOR};
 use crate::members::unreadable;
+use crate::tasks::Tasks;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -178,7 +179,7 @@ impl NodeHandle {
                 Some((store, Some(Report::decode(answer.ok()?).ok()?)))
             });
         }
-        reports.extend(asked.join_all().await.into_iter().flatten());
+        reports.extend(asked.results().await.into_iter().flatten());
         Ok(reports)
     }
 

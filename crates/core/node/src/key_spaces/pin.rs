@@ -17,6 +17,7 @@ use crate::limits::{
     MOMENT_TIMEOUT, PIN_ATTEMPTS_MAX, PIN_OWN_TIMEOUT, PIN_RETRY_DELAY, PIN_TIMEOUT,
 };
 use crate::members::unreadable;
+use crate::tasks::Tasks;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use synod_access::{
@@ -178,7 +179,7 @@ impl NodeHandle {
             async move { node.transactions().drain(group).await.ok().map(|()| group) }
         };
         let drains: JoinSet<_> = groups.into_iter().map(drain).collect();
-        drains.join_all().await.into_iter().flatten().collect()
+        drains.results().await.into_iter().flatten().collect()
     }
 
     /// Returns only states of groups in which the pause has lasted, and of those that need none. `None` if the search for one
@@ -264,6 +265,6 @@ impl NodeHandle {
         };
         let wanted = groups.into_iter().filter(|it| BOOTSTRAP_GROUPS.contains(it) || serves(it));
         let confirmations: JoinSet<_> = wanted.map(confirm).collect();
-        confirmations.join_all().await.into_iter().flatten().collect()
+        confirmations.results().await.into_iter().flatten().collect()
     }
 }

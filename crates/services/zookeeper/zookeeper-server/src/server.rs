@@ -118,7 +118,8 @@ impl OpenPorts {
             tokio::select! {
                 () = closing => {
                     closer.send_replace(true);
-                    _ = timeout(DRAIN_TIMEOUT, ports.join_all()).await;
+                    let drained = async { while ports.join_next().await.is_some() {} };
+                    _ = timeout(DRAIN_TIMEOUT, drained).await;
                     Ok(())
                 }
                 Some(_) = ports.join_next() => {

@@ -17,6 +17,7 @@ use crate::limits::{
     BARRIER_TIME_MAX, BARRIER_TIME_MIN, PIN_OWN_TIMEOUT, QUESTION_BYTES_MAX,
 };
 use crate::message::{receive, send};
+use crate::tasks::Tasks;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -64,7 +65,7 @@ impl<'a> Barriers<'a> {
             let asked = async move { node.ask_on_stream(member, Question::Barrier).await };
             connections.spawn(timeout(BARRIER_SETUP_TIMEOUT, asked));
         }
-        let answers = connections.join_all().await.into_iter().flatten().flatten();
+        let answers = connections.results().await.into_iter().flatten().flatten();
         let mut barriers = Self { node, peers: answers.map(|(_, stream)| stream).collect() };
 
         let mut request = Writer::new();
