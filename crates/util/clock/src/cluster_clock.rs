@@ -1,5 +1,6 @@
 //! The handle through which services read the cluster time.
 
+use crate::jumps::Jumps;
 use crate::tracker::{Reading, Standing};
 use crate::{ConfirmedTime, Gap, Gaps, machine_time};
 use std::time::Duration;
@@ -19,6 +20,7 @@ pub struct ClusterClock {
     /// The sum of all steps. Only a cluster for tests has any.
     stepped: watch::Sender<Duration>,
     gaps: watch::Sender<Gaps>,
+    jumps: watch::Sender<Jumps>,
 }
 
 /// Trusts this machine's clock for ever: for tests without a cluster.
@@ -42,6 +44,7 @@ impl ClusterClock {
             reading: watch::Sender::new(reading),
             stepped: watch::Sender::default(),
             gaps: watch::Sender::default(),
+            jumps: watch::Sender::default(),
         }
     }
 
@@ -74,6 +77,28 @@ impl ClusterClock {
     #[must_use]
     pub fn confirmed_ms(&self) -> Option<u64> {
         self.confirmed().map(ConfirmedTime::now_for_all_ms)
+    }
+
+    /// The time since this node's start, or since the last jump of the cluster time. It includes any jump that an earlier
+    /// [`Self::confirmed`] has shown.
+    #[must_use]
+    pub fn steady_for(&self) -> Duration {
+        self.jumps.borrow().steady_for(self.running_for())
+    }
+
+    /// [`Self::now_ms`], and what it would be without each jump of the last `period`. A stamp of that period is close to one of them.
+    #[must_use]
+    pub fn recent_times_ms(&self, period: Duration) -> Vec<u64> {
+        let mut times_ms = vec![self.now_ms()];
+        let offsets_us = self.jumps.borrow().ended_offsets_us(self.running_for(), period);
+        let now_us = self.monotonic_us();
+        times_ms.extend(offsets_us.into_iter().map(|offset_us| self.time_ms(now_us, offset_us)));
+        times_ms
+    }
+
+    /// The steps of tests count as time that has passed.
+    fn running_for(&self) -> Duration {
+        self.started.elapsed() + self.stepped()
     }
 
     /// The gap whose grace period runs, if the time is confirmed.
@@ -139,6 +164,9 @@ impl ClusterClock {
 
     /// Takes the decision of the [`Tracker`](crate::Tracker).
     pub fn set(&self, reading: Reading) {
+        let old_offset_us = self.reading.borrow().offset_us;
+        let now = self.running_for();
+        self.jumps.send_modify(|jumps| jumps.note(now, old_offset_us, reading.offset_us));
         self.reading.send_replace(reading);
     }
 

@@ -17,6 +17,7 @@
 mod cluster_clock;
 mod confirmed_time;
 mod gaps;
+mod jumps;
 mod suspension;
 mod tracker;
 

@@ -30,7 +30,6 @@ mod queue;
 mod read_memory;
 mod rights;
 mod snapshot;
-mod steadiness;
 mod streams;
 mod upkeep;
 mod workers;

@@ -5,11 +5,9 @@ use crate::holds::Holds;
 use crate::limits::READERS_MAX;
 use crate::metrics::Counters;
 use crate::read_memory::ReadMemory;
-use crate::steadiness::Steadiness;
 use crate::workers::Queues;
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
@@ -23,6 +21,7 @@ use synod_consensus::GroupId;
 use synod_mvcc::{Commit, Part, Reader, RightsCheck, TransactionCommand, TransactionId};
 use synod_service::Leader;
 use synod_service::quota::{Measured, RecentSizes};
+use synod_table_rules::limits::TOKEN_LIFETIME_MS;
 use synod_table_rules::{
     Cluster, Error, RecordCache, Request, Result, Routed, Session, Survey, TABLES, Table, Written,
 };
@@ -60,7 +59,6 @@ pub(crate) struct Shared {
     /// One permit for each thread that reads ranges.
     readers: Semaphore,
     started: Instant,
-    steadiness: Mutex<Steadiness>,
 }
 
 /// The error of a failed write. It keeps "certainly not done" and "unknown" apart.
@@ -90,8 +88,6 @@ impl Node {
         let holds = Arc::new(Holds::default());
         let history_reader: Arc<dyn HistoryReader> = holds.clone();
         meta.environment().history_reader.install(Arc::downgrade(&history_reader));
-        let clock = &meta.environment().clock;
-        let steadiness = Mutex::new(Steadiness::new(clock.stepped(), clock.now_ms()));
         let shared = Shared {
             meta,
             finder: GroupFinder::new(access_control, &TABLES),
@@ -106,7 +102,6 @@ impl Node {
             records: RecordCache::default(),
             readers: Semaphore::new(READERS_MAX),
             started: Instant::now(),
-            steadiness,
         };
         Self { shared: Arc::new(shared), leader: None, memory: None }
     }
@@ -194,12 +189,9 @@ impl Cluster for Node {
     }
 
     fn token_time(&self) -> Option<ConfirmedTime> {
-        // Before the look, which then sees any jump that this time has.
-        let time = self.confirmed_time();
-        // The steps of tests count as time that has passed.
-        let monotonic = self.elapsed() + self.environment().clock.stepped();
-        let is_steady = self.shared.steadiness.lock().look(monotonic, self.now_ms());
-        time.filter(|_| is_steady)
+        let time = self.confirmed_time()?;
+        let steady_for = self.environment().clock.steady_for();
+        (steady_for >= Duration::from_millis(TOKEN_LIFETIME_MS)).then_some(time)
     }
 
     fn draw(&self) -> u64 {
