@@ -4,13 +4,13 @@ use futures::future::join_all;
 use futures::poll;
 use std::pin::pin;
 use std::time::Duration;
-use synod_access::Access;
+use synod_access::{Access, Backend};
 use synod_chunk_store::CHUNK_BYTES_MAX;
 use synod_consensus::GroupId;
 use synod_files_server::limits::KEEP_DELETED_DEFAULT;
 use synod_files_server::{
-    Body, BucketChange, Counts, Deletion, Download, Error, FILES, Files, Lifecycle, Name, Object,
-    ObjectTarget, Path, Problems, Properties, Put, PutOptions, Refusal, Rule, State,
+    Body, BucketChange, Counts, Deletion, Download, Error, FILES, Files, IfExists, Lifecycle, Name,
+    Object, ObjectTarget, Path, Problems, Properties, Put, PutOptions, Refusal, Rule, State,
 };
 use synod_mvcc::Reader;
 use synod_random::SplitMix64;
@@ -343,5 +343,32 @@ fn a_recursive_deletion_is_refused_only_before_its_first_step() {
         fill().await;
         assert_eq!(files.remove(access, &directory, true).await, Err(refusal));
         assert_eq!(objects().await, OBJECTS + 1);
+    });
+}
+
+#[test]
+fn the_retry_of_a_rename_succeeds_for_a_minute_even_if_the_clocks_jump() {
+    Nodes::DEFAULT.run(async |cluster| {
+        let fixture = Fixture::start(cluster).await;
+        let (first, second) = (fixture.member(0), fixture.member(2));
+        second.put("old", b"text").await;
+        let [old, new] = ["old", "new"].map(|key| Path::new(BUCKET, key).unwrap());
+        let rename = async |member: &Member<'_>| {
+            member.files.rename_path(&member.access, &old, &new, IfExists::Refuse).await
+        };
+        first.node.on(rename(&first)).await.unwrap();
+        fixture.cluster.pause().await;
+
+        let clock = &second.node.handle().environment().clock;
+        let before_ms = clock.now_ms();
+        for member in fixture.cluster.members() {
+            member.machine().set_wall_offset_ms(YEAR.as_millis() as i64);
+        }
+        let tomorrow_ms = before_ms + DAY.as_millis() as u64;
+        eventually("the time has jumped", async || clock.now_ms() > tomorrow_ms).await;
+        rename(&second).await.unwrap();
+
+        sleep(2 * MINUTE).await;
+        assert!(matches!(rename(&second).await, Err(Error::Refused(Refusal::NoSuchKey))));
     });
 }

@@ -7,6 +7,7 @@ use crate::entry::deletion;
 use crate::limits::{DEFINITION_RECEIPT_MS, ENTRY_KEYS_MAX, OUTPUT_RECEIPT_MS, RECEIPT_MS};
 use crate::{Entry, Error, Now, Path, State, keys, md5};
 use bytes::Bytes;
+use std::time::Duration;
 use synod_mvcc::{Command, Txn};
 
 /// The size of the gateway's id and the random number, with which the value of a receipt begins.
@@ -53,6 +54,12 @@ impl Receipt {
             lifetime_ms: RECEIPT_MS,
             has_id: true,
         }
+    }
+
+    /// How long a retry finds it at least.
+    #[must_use]
+    pub const fn lifetime(self) -> Duration {
+        Duration::from_millis(self.lifetime_ms)
     }
 
     /// The key and the value. No other decision has this value.

@@ -335,16 +335,20 @@ impl Files {
     /// Whether a member that no longer responds has just carried out the same request, so that its response may be lost. While
     /// that member lives, the same request is that of another client, and only one of them may succeed.
     pub(crate) async fn was_unanswered(&self, receipt: Receipt) -> Result<bool, Error> {
-        let Some(gateway) = self
-            .shared
-            .cluster
-            .state()?
-            .gateway_of(receipt, self.shared.cluster.clock().now_ms())?
-        else {
-            return Ok(false);
-        };
+        let Some(gateway) = self.recent_gateway_of(receipt)? else { return Ok(false) };
         let asked = stores::ask(&self.shared, StoreId(gateway), Request::Status);
         Ok(!matches!(timeout(SLOW_TIMEOUT, asked).await, Ok(Some(_))))
+    }
+
+    /// The receipt may be from before a jump of the cluster time.
+    fn recent_gateway_of(&self, receipt: Receipt) -> Result<Option<u64>, Error> {
+        let state = self.shared.cluster.state()?;
+        for time_ms in self.shared.cluster.clock().recent_times_ms(receipt.lifetime()) {
+            if let Some(gateway) = state.gateway_of(receipt, time_ms)? {
+                return Ok(Some(gateway));
+            }
+        }
+        Ok(None)
     }
 
     /// Decides on confirmed states until an entry takes effect.
