@@ -97,11 +97,14 @@ async fn carry_out(plan: &Plan) -> Summary {
     sessions.stop();
     check_at_every_member(&world).await;
     operator.verify_replicas().await;
+    lose_power(&operator, &world.chance).await;
+    // The records of a lost member would stay.
+    if !plan.checks_leaks {
+        lose_member(&world);
+    }
+    check_at_every_member(&world).await;
     if let Some(first_records) = &first_records {
         leaks::check(&operator, first_records).await;
-    } else {
-        lose_power_and_a_member(&operator, &world.chance).await;
-        check_at_every_member(&world).await;
     }
 
     let acknowledged_writes = world.acknowledged_writes.get();
@@ -119,16 +122,19 @@ async fn check_at_every_member(world: &Rc<World>) {
     }
 }
 
-/// A healthy cluster survives both at once.
-async fn lose_power_and_a_member(operator: &Operator, chance: &Chance) {
+async fn lose_power(operator: &Operator, chance: &Chance) {
     operator.await_health().await;
-    let mut members = operator.world.members.borrow_mut();
-    for member in members.iter() {
+    for member in operator.world.members() {
         member.machine.cut_power(chance.choose(&[PowerLoss::All, PowerLoss::Some]));
     }
     info!("all machines have lost their power");
+}
+
+/// A healthy cluster survives this together with a loss of power.
+fn lose_member(world: &World) {
+    let mut members = world.members.borrow_mut();
     if members.len() >= 3 {
-        let index = chance.below(members.len());
+        let index = world.chance.below(members.len());
         let lost = members.remove(index);
         info!("{} is lost for good", lost.name);
     }
