@@ -10,7 +10,6 @@ use std::time::{Duration, Instant};
 use common::{Cluster, TEST_TIMEOUT, data, lines, sql};
 use synod_compute::wire::Progress;
 use synod_compute::{EngineConfig, limits};
-use synod_consensus::StoreId;
 use tokio::task::JoinHandle;
 use tonic::{Code, Status};
 
@@ -183,7 +182,7 @@ fn a_query_does_not_notice_the_loss_of_a_node_that_it_has_not_used() {
         std::thread::yield_now();
     }
     let idle = (2..=3).find(|node| cluster.engine(*node).tasks() == 0).unwrap();
-    cluster.engine(1).node_lost(StoreId(idle));
+    cluster.engine(1).node_lost(cluster.store(idle));
     cluster.kill(idle);
     let (answer, _, seen) = running.finish(&cluster);
     assert_eq!(answer.unwrap(), expected);
@@ -227,8 +226,7 @@ fn a_leader_lost_in_the_middle_has_the_query_begun_again_by_the_next() {
     let usual = undisturbed(&cluster, &query);
     let running = Running::start(&cluster, 2, query);
     running.wait_for_the_middle();
-    cluster.kill(1);
-    cluster.appoint(3);
+    cluster.kill_leader(3);
     let (answer, took, progress) = running.finish(&cluster);
     assert_eq!(answer.unwrap(), expected);
     assert_eq!(progress.last().unwrap().attempt, 2);
@@ -259,7 +257,7 @@ fn connections_that_break_again_and_again_change_nothing_in_the_answer() {
     let mut cuts = 0;
     let mut pace = Duration::from_millis(250);
     while !running.answer.is_finished() {
-        cuts += usize::from(cluster.network.cut_all() > 0);
+        cuts += usize::from(cluster.links.cut_all() > 0);
         // The pace of the breaks; nothing is waited for.
         std::thread::sleep(pace);
         pace *= 2;
@@ -272,8 +270,8 @@ fn connections_that_break_again_and_again_change_nothing_in_the_answer() {
 
 #[test]
 fn without_a_leader_a_query_is_refused_in_time() {
-    let cluster = cluster();
-    cluster.network.appoint(None);
+    let mut cluster = cluster();
+    cluster.leave_alone(2);
     let status = cluster.sql(2, "SELECT 1").unwrap_err();
     assert_eq!(status.code(), Code::Unavailable);
     assert!(status.message().contains("is a majority of the nodes up?"), "{status}");
@@ -287,7 +285,7 @@ fn a_node_that_the_host_declares_lost_but_lives_is_used_again() {
     let expected = cluster.expected(&query);
     let running = Running::start(&cluster, 2, query.clone());
     running.wait_for_the_middle();
-    cluster.engine(1).node_lost(StoreId(3));
+    cluster.engine(1).node_lost(cluster.store(3));
     let (answer, ..) = running.finish(&cluster);
     assert_eq!(answer.unwrap(), expected);
     let running = Running::start(&cluster, 2, query);

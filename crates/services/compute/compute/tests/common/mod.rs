@@ -1,54 +1,52 @@
-//! Three engines in one process, connected over loopback TCP, with a leader that tests choose.
+//! Real nodes with engines in one process, with a leader that tests choose.
 
 #![allow(dead_code)]
 #![allow(unreachable_pub)]
 #![allow(clippy::unwrap_used)]
 
 pub mod data;
-mod members;
-pub mod network;
+mod links;
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::ipc::reader::StreamReader;
 use datafusion::arrow::util::pretty::pretty_format_batches;
 use datafusion::prelude::{SessionConfig, SessionContext};
 use datafusion::sql::parser::DFParser;
-use synod_access::AccessControl;
+use synod_access::Peers;
 use synod_compute::gateway::Gateway;
 use synod_compute::wire::compute_client::ComputeClient;
 use synod_compute::wire::compute_server::ComputeServer;
 use synod_compute::wire::{Progress, SqlRequest, sql_reply};
 use synod_compute::{Engine, EngineConfig, NodeServices};
-use synod_consensus::StoreId;
+use synod_consensus::{GroupId, StoreId};
 use synod_test_node::TestNode;
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 use tonic::Status;
 
-use members::WithEngines;
-use network::{Network, Node};
+use links::Links;
 
 /// Longer than anything here takes; for tests that would otherwise hang.
 pub const TEST_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// The nodes of a test, by their stores' numbers, from 1.
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+/// The nodes of a test, numbered from 1.
 pub struct Cluster {
-    pub network: Arc<Network>,
     engines: Vec<Option<Engine>>,
-    nodes: Vec<Node>,
+    nodes: Vec<Option<TestNode>>,
+    pub links: Links,
     pub directory: TempDir,
     /// Carries the nodes' connections, and whatever a test waits for.
     pub runtime: Runtime,
-    /// Keeps the records of all engines.
-    groups: TestNode,
 }
 
 impl Cluster {
-    /// `count` nodes, at most three, with two task threads each; the first leads.
+    /// `count` nodes with two task threads each; the first leads.
     pub fn start(count: u64) -> Self {
         Self::start_with(count, |config| config)
     }
@@ -56,25 +54,19 @@ impl Cluster {
     /// The same, with a changed configuration.
     pub fn start_with(count: u64, change: impl Fn(EngineConfig) -> EngineConfig) -> Self {
         let runtime = Runtime::new().unwrap();
-        let network = Network::new(runtime.handle().clone());
+        let links = Links::default();
+        let nodes = TestNode::start_cluster(count, |address| links.relay_to(address, &runtime));
+        let nodes = nodes.into_iter().map(Some).collect();
         let directory = tempfile::tempdir().unwrap();
-        let groups = TestNode::start();
-        let mut cluster =
-            Self { network, engines: vec![], nodes: vec![], directory, runtime, groups };
+        let mut cluster = Self { engines: vec![], nodes, links, directory, runtime };
+        cluster.elect(1);
         for number in 1..=count {
-            let node = cluster.network.add(StoreId(number));
             let mut config = EngineConfig::new(cluster.path(&format!("node{number}/compute")));
             config.task_threads = 2;
             // The tests are about stages on several nodes, and their files are small.
             config.single_task_bytes_max = 0;
-            let access_control = AccessControl::from(WithEngines(cluster.groups.handle()));
-            let tables =
-                synod_table_server::Tables::new(&access_control, Arc::new(node.clone()), u64::MAX);
-            let services =
-                NodeServices { peers: Arc::new(node.clone()), access_control, files: None, tables };
-            let engine = Engine::start(change(config), services).unwrap();
+            let engine = start_engine(cluster.node(number), change(config));
             cluster.engines.push(Some(engine));
-            cluster.nodes.push(node);
         }
         cluster.appoint(1);
         cluster
@@ -86,20 +78,62 @@ impl Cluster {
 
     /// Makes a node the leader, and waits until it schedules.
     pub fn appoint(&self, number: u64) {
-        self.network.appoint(Some(StoreId(number)));
-        while !self.engine(number).leads() {
-            std::thread::yield_now();
+        self.elect(number);
+        wait_for("the leader schedules", || self.engine(number).leads());
+    }
+
+    fn elect(&self, number: u64) {
+        let successor = self.store(number);
+        let nodes = || self.nodes.iter().flatten();
+        wait_for("all nodes know the leader", || {
+            if let Some(leader) = nodes().find(|node| leader_of(node) == Some(node.store()))
+                && leader.store() != successor
+            {
+                _ = self.runtime.block_on(leader.host().transfer(GroupId::META, successor));
+            }
+            nodes().all(|node| leader_of(node) == Some(successor))
+        });
+    }
+
+    /// Stops all other nodes, and waits until this one has no leader.
+    pub fn leave_alone(&mut self, number: u64) {
+        for other in (1..=self.nodes.len() as u64).filter(|other| *other != number) {
+            self.kill(other);
+            self.nodes[other as usize - 1] = None;
         }
+        wait_for("the node has no leader", || leader_of(self.node(number)).is_none());
+    }
+
+    fn node(&self, number: u64) -> &TestNode {
+        self.nodes[number as usize - 1].as_ref().unwrap()
+    }
+
+    pub fn store(&self, number: u64) -> StoreId {
+        self.node(number).store()
     }
 
     pub fn engine(&self, number: u64) -> &Engine {
         self.engines[number as usize - 1].as_ref().unwrap()
     }
 
-    /// Ends a node as SIGKILL would: its connections break, and nothing of it runs on.
+    /// Ends an engine as SIGKILL would: its streams break, and nothing of it runs on. Its node stays, so no election follows.
     pub fn kill(&mut self, number: u64) {
-        self.network.remove(StoreId(number));
         self.engines[number as usize - 1].take().unwrap().stop();
+    }
+
+    /// Kills the engine of node 1, which leads, and appoints another node.
+    pub fn kill_leader(&mut self, successor: u64) {
+        let engine = self.engines[0].take().unwrap();
+        // That may take seconds, and requests fail if a leader stays without an engine for so long.
+        let stopping = std::thread::spawn(|| engine.stop());
+        wait_for("the engine is gone", || {
+            let service = synod_access::Service::COMPUTE;
+            let opening =
+                Peers::open_stream(&self.node(successor).handle(), self.store(1), service);
+            self.runtime.block_on(opening).is_err()
+        });
+        self.appoint(successor);
+        stopping.join().unwrap();
     }
 
     /// The rows of a query that is put to a node.
@@ -120,6 +154,24 @@ impl Cluster {
     /// What one process answers.
     pub fn expected(&self, text: &str) -> String {
         self.runtime.block_on(alone(text))
+    }
+}
+
+fn start_engine(node: &TestNode, config: EngineConfig) -> Engine {
+    let (peers, access_control) = (Arc::new(node.handle()), node.access_control());
+    let tables = synod_table_server::Tables::new(&access_control, peers.clone(), u64::MAX);
+    Engine::start(config, NodeServices { peers, access_control, files: None, tables }).unwrap()
+}
+
+fn leader_of(node: &TestNode) -> Option<StoreId> {
+    *Peers::leader(&node.handle()).borrow()
+}
+
+pub fn wait_for(what: &str, is_true: impl Fn() -> bool) {
+    let begun = Instant::now();
+    while !is_true() {
+        assert!(begun.elapsed() < TEST_TIMEOUT, "not in time: {what}");
+        std::thread::sleep(POLL_INTERVAL);
     }
 }
 

@@ -188,8 +188,7 @@ fn a_leader_lost_in_the_middle_has_the_job_begun_again_by_the_next() {
         assert!(begun.elapsed() < TEST_TIMEOUT, "no mapper is begun");
         std::thread::yield_now();
     }
-    cluster.kill(1);
-    cluster.appoint(3);
+    cluster.kill_leader(3);
     fs::write(&barrier, "").unwrap();
     let done = cluster.runtime.block_on(answer).unwrap().unwrap();
     assert_eq!((done.parts, done.records), (4, 900));

@@ -2,14 +2,13 @@
 
 use std::fs;
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
 
 use synod_compute::EngineConfig;
 use synod_compute::wire::{MapReduceDone, MapReduceRequest};
 use tokio::task::JoinHandle;
 use tonic::Status;
 
-use crate::common::{Cluster, TEST_TIMEOUT};
+use crate::common::{Cluster, wait_for};
 use crate::support::*;
 
 /// The tasks that three engines run at once.
@@ -93,14 +92,6 @@ fn map_outputs(cluster: &Cluster, node: u64) -> Vec<(usize, PathBuf)> {
     glob::glob(pattern.to_str().unwrap()).unwrap().flatten().filter_map(with_split).collect()
 }
 
-fn wait_for(what: &str, is_true: impl Fn() -> bool) {
-    let begun = Instant::now();
-    while !is_true() {
-        assert!(begun.elapsed() < TEST_TIMEOUT, "not in time: {what}");
-        std::thread::sleep(Duration::from_millis(10));
-    }
-}
-
 /// Returns how often each map runs if these outputs are lost.
 fn runs_after_losing(outputs: &[(usize, PathBuf)]) -> Vec<usize> {
     let is_lost = |split| outputs.iter().any(|(lost, _)| *lost == split);
@@ -143,8 +134,7 @@ fn a_mapper_with_random_keys_loses_and_repeats_no_line() {
 fn the_next_leader_reuses_map_outputs() {
     let mut job = HeldJob::start("cat");
     let lost = job.outputs(1);
-    job.cluster.kill(1);
-    job.cluster.appoint(2);
+    job.cluster.kill_leader(2);
     assert_eq!(job.finish(&[2, 3]).0, runs_after_losing(&lost));
 }
 
