@@ -1,7 +1,9 @@
 //! The faults. Each is a function that begins it, waits in [`Scene::last`], and ends it.
 
 use crate::chance::Chance;
+use crate::clients::Client;
 use crate::cluster::{CORE_THREAD, DATA_DIRECTORY, Node, PEER_PORT};
+use crate::leaks;
 use crate::operator::{await_finding, await_leaders_everywhere};
 use crate::session::Sessions;
 use crate::world::World;
@@ -73,8 +75,10 @@ pub(crate) const FAULTS: &[Fault] = &[
     fault!(wrong_clock, spares_majority: true),
 ];
 
-/// A fault beyond the fault model, which no seed draws. It shows that the checks notice a loss.
-pub(crate) const CANARY: Fault = fault!(reverted_cluster, spares_majority: false);
+/// Faults beyond the fault model, which no seed draws. They show that the checks notice a loss and a leak.
+pub(crate) const CANARIES: &[Fault] = &[fault!(reverted_cluster, spares_majority: false), LEAK];
+
+pub(crate) const LEAK: Fault = fault!(orphaned_records, spares_majority: false);
 
 /// What a fault works with.
 pub(crate) struct Scene<'a> {
@@ -385,4 +389,8 @@ async fn reverted_cluster(scene: &Scene<'_>) {
         member.machine.cut_power(PowerLoss::All);
         member.machine.restore_disk(copy);
     }
+}
+
+async fn orphaned_records(scene: &Scene<'_>) {
+    leaks::write_orphans(&Client::at(scene.world, &scene.victim)).await;
 }

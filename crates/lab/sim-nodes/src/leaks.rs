@@ -85,6 +85,17 @@ pub(crate) async fn check(operator: &Operator, before: &Records) {
     operator.until(NoLeak, "all deleted chunks are gone", has_no_chunks).await;
 }
 
+/// Writes keys that [`delete_everything`] does not cover.
+pub(crate) async fn write_orphans(client: &Client) {
+    let write = async || {
+        for number in 0..2 * LEFTOVER_RECORDS_MAX {
+            client.etcd().put(format!("~orphans/{number}"), "").await?;
+        }
+        Ok(())
+    };
+    client.world.until(Progress, "write orphans", write).await;
+}
+
 /// Leases, sessions, uploads, sagas, offsets and the ids of commits expire by themselves.
 async fn delete_everything(client: &Client) -> Attempt {
     call!(client, ScheduledBackupsClient::stop, StopScheduleRequest {})?;

@@ -1,7 +1,7 @@
 //! What a seed draws.
 
 use crate::chance::Chance;
-use crate::faults::{CANARY, FAULTS, Fault};
+use crate::faults::{CANARIES, FAULTS, Fault, LEAK};
 use crate::procedures::{PROCEDURES, Procedure};
 use crate::workloads::{WORKLOADS, WorkloadKind};
 use std::fmt;
@@ -102,17 +102,18 @@ impl Plan {
     /// The names of all workloads, faults and procedures.
     pub fn part_names() -> impl Iterator<Item = &'static str> {
         let workloads = WORKLOADS.iter().map(|workload| workload.name);
-        let faults = FAULTS.iter().chain([&CANARY]).map(|fault| fault.name);
+        let faults = FAULTS.iter().chain(CANARIES).map(|fault| fault.name);
         workloads.chain(faults).chain(PROCEDURES.iter().map(|procedure| procedure.name))
     }
 
     /// Adds a workload, or a fault or a procedure to every third episode.
     pub fn add(&mut self, name: &str) {
         let chance = Chance::new(self.seed ^ name.len() as u64);
+        self.checks_leaks |= name == LEAK.name;
         self.workloads.retain(|workload| workload.name != name);
         self.workloads.extend(WORKLOADS.iter().filter(|workload| workload.name == name));
         for episode in self.episodes.iter_mut().step_by(3) {
-            match FAULTS.iter().chain([&CANARY]).find(|fault| fault.name == name) {
+            match FAULTS.iter().chain(CANARIES).find(|fault| fault.name == name) {
                 Some(fault) if chance.one_in(2) => {
                     *episode = Episode::of_lone_fault(&chance, *fault)
                 }
